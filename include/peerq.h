@@ -151,6 +151,8 @@ enum { PEERQ_ID_SIZE = 33 };
 
 /** Such as "0.3.0". */
 const char* peerq_version(void);
+/** How long a binding's worker lets its running jobs finish by default when it stops. */
+int64_t peerq_default_grace_ms(void);
 /** Such as "queue_full"; NULL if there is no such code. */
 const char* peerq_code_name(int code);
 /** 1 if a call that failed with this code may succeed later without a change by the caller, and otherwise 0.

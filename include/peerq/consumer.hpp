@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "peerq/base/export.hpp"
+#include "peerq/base/limits.hpp"
 #include "peerq/detail/handler.ipp"
 #include "peerq/handler.hpp"
 #include "peerq/queue.hpp"
@@ -39,7 +40,8 @@ struct ConsumerOptions {
   bool extend = true;
   /// Runs handlers; if empty, the consumer starts its own threads. It must run each task once, on any thread.
   /// It is called on the node's callback thread or executor; if it throws, the consumer ends with
-  /// limit_exceeded.
+  /// limit_exceeded. A future that a handler returns does not occupy the executor: a thread of the consumer
+  /// waits for it. The executor counts as an *event loop* while one thread has run all its tasks.
   std::function<void(Task)> executor = {};
   /// Receives errors of receiving and settling. If it is empty, they go to the observer's log, as handler
   /// failures and exceptions thrown by this function always do. **Thread** any, one call at a time.
@@ -83,9 +85,10 @@ struct ConsumerStatistics {
 /// cannot be settled, the later messages received from its group are not handled. They return to the queue
 /// without counting the attempt, and are delivered again after it (S44).
 ///
-/// Every thread that peerq starts blocks signals, but a consumer's threads run handlers with the signal mask
-/// of the thread that created the consumer. To receive signals with `sigwait` or `signalfd`, therefore block
-/// them before you create a consumer.
+/// Every thread that peerq starts blocks signals, but runs a consumer's handler, `executor`, `on_error` and
+/// stop callbacks with the signal mask of the thread that created the consumer. A program that they start
+/// inherits the mask, so prefer a signal handler to `sigwait` or `signalfd`. For those, block the signals
+/// before you create a consumer, and start programs with `posix_spawnattr_setsigmask`.
 /// **Thread** any.
 class PEERQ_API Consumer {
  public:
@@ -108,7 +111,7 @@ class PEERQ_API Consumer {
   /// In a callback of the node or of this consumer, it waits at most 5 s for handlers on other threads,
   /// because they may depend on the caller; call `stop_async` first if they can take longer. It cannot wait
   /// for coroutines whose executor is stopped or runs on the calling thread, so it cancels them and releases
-  /// their messages.
+  /// their messages. On its event loop it does the same for futures, after 5 s and with a warning.
   ~Consumer();
   Consumer(Consumer&&) noexcept;
   Consumer& operator=(Consumer&&) noexcept;
@@ -122,9 +125,9 @@ class PEERQ_API Consumer {
   /// `on_error`, and leaves the unsettled messages to their leases (S93).
   ///
   /// Where waiting could deadlock, it returns and the handlers finish in the background: in this consumer's
-  /// own handler, `on_error` or stop callback, in a callback of the node, or on the executor of its
-  /// coroutines.
-  void stop(Milliseconds grace = std::chrono::seconds(30));
+  /// own handler, `on_error` or stop callback, in a callback of the node, on the executor of its
+  /// coroutines, or on its event loop while a future is pending.
+  void stop(Milliseconds grace = limits::stop_grace_default);
   /// Like `stop`, but returns after `timeout` at the latest. `grace` defaults to three quarters of it.
   /// **Errors** forked; timeout: handlers are still running, or their messages are not settled yet. They keep
   /// their leases and are settled when they end. The destructor still waits for them, because they may use
@@ -137,7 +140,8 @@ class PEERQ_API Consumer {
   /// Waits like `Queue::wait_until_empty`, and then stops like `stop`. The timeout and the stop token cover
   /// both steps. If they end the first step, the consumer keeps running.
   /// **Errors** as `Queue::wait_until_empty`; the error that ended the consumer (see `status`); cancelled
-  /// also if the consumer was stopped with work left; invalid_argument where `stop` would not wait.
+  /// also if the consumer was stopped with work left; invalid_argument where `stop` would not wait, and
+  /// on the consumer's event loop.
   Result<Drained> drain(const DrainOptions& options = {});
 
   ConsumerStatistics statistics() const;

@@ -235,16 +235,16 @@ bool NodeState::stop_consumers(Milliseconds timeout) {
     const std::lock_guard lock(mutex_);
     consumers.swap(consumers_);
   }
+  for (const auto& weak : consumers) {
+    if (const auto consumer = weak.lock()) consumer->begin_stop();
+  }
+  stop_dependents(std::min(handled_by, began + limits::settlement_patience));
   bool can_join = true;
   for (const auto& weak : consumers) {
     const auto consumer = weak.lock();
     if (consumer == nullptr) continue;
-    consumer->begin_stop();
+    consumer->end_handlers(handled_by);
     if (consumer->thread_needs_caller()) can_join = false;
-  }
-  stop_dependents(std::min(handled_by, began + limits::settlement_patience));
-  for (const auto& weak : consumers) {
-    if (const auto consumer = weak.lock()) consumer->end_handlers(handled_by);
   }
   const SteadyTime settled_by = std::min(deadline_after(began, timeout - timeout / 8),
                                          core().clock().steady() + limits::settlement_patience);

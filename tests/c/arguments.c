@@ -338,6 +338,7 @@ static void check_numbers(void) {
   CHECK(is(peerq_code_name(PEERQ_QUEUE_FULL), "queue_full") && is(peerq_code_name(PEERQ_OK), "ok"));
   CHECK(peerq_code_name(-1) == NULL && peerq_code_name(255) == NULL && peerq_code_name(256) == NULL);
   CHECK(strchr(peerq_version(), '.') != NULL);
+  CHECK(peerq_default_grace_ms() == 25000);
 }
 
 /* The queues of two new directories have the same id, and their first messages the same lease. */

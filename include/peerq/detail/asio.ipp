@@ -217,16 +217,16 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
   // NOLINTNEXTLINE(performance-unnecessary-value-param)
   static boost::asio::awaitable<Verdict> handle(std::shared_ptr<F> handler, Delivery delivery,
                                                 std::stop_token stop) {
-    std::string thrown;
-    const auto value = Form::decode(delivery, thrown);
+    const auto job = std::make_shared<HandlerArguments<Form, Delivery>>(delivery, std::move(stop));
     Verdict verdict;
-    if (!value) {
-      verdict.outcome = reject(undecodable_reason(thrown));
+    if (!job->value) {
+      verdict.outcome = reject(undecodable_reason(job->thrown));
     } else if constexpr (std::is_void_v<T>) {
-      co_await Form::call(*handler, *value, delivery, stop);
+      co_await Form::call(*handler, *job->value, job->delivery, job->stop);
     } else {
-      T returned = co_await Form::call(*handler, *value, delivery, stop);
+      T returned = co_await Form::call(*handler, *job->value, job->delivery, job->stop);
       verdict = verdict_of(std::move(returned));
+      if (verdict.pending != nullptr) verdict.pending->arguments = job;
     }
     co_return verdict;
   }

@@ -2,6 +2,7 @@
 // Adapts every form of handler to the one interface that a consumer runs. Not part of the API.
 #include "peerq/base/header_begin.ipp"
 
+#include <chrono>
 #include <concepts>
 #include <coroutine>
 #include <cstdint>
@@ -23,6 +24,9 @@
 
 namespace peerq::detail {
 
+class HandlerRunner;
+struct PendingVerdict;
+
 /// How a handler ended. The first two fields are empty if it returned without saying whether it succeeded.
 struct Verdict {
   std::optional<Outcome> outcome = {};
@@ -31,6 +35,19 @@ struct Verdict {
   Error error = {};
   /// It failed without saying why, so the outcome's reason only describes the returned value.
   bool is_unexplained = false;
+  /// It returned a future that is not ready. `outcome` then applies only if the future's value gives none.
+  std::shared_ptr<PendingVerdict> pending = {};
+};
+
+/// A future that a handler has returned.
+struct PendingVerdict {
+  virtual ~PendingVerdict() = default;
+  /// Blocks until the future is ready, and throws its exception.
+  virtual Verdict await() = 0;
+
+  /// The job may use the handler and its arguments until then.
+  std::shared_ptr<HandlerRunner> runner;
+  std::shared_ptr<const void> arguments;
 };
 
 inline Verdict unexplained_failure(std::string description) {
@@ -119,6 +136,13 @@ constexpr ResultForm form_of_result() {
 }
 
 template <class Returned>
+constexpr bool holds_future() {
+  using R = std::remove_cvref_t<Returned>;
+  if constexpr (MaybeValue<R>) return holds_future<decltype(std::declval<R&>().value())>();
+  return FutureValue<R>;
+}
+
+template <class Returned>
 constexpr void check_handler_result() {
   static_assert(form_of_result<Returned>() != ResultForm::plain_value,
                 "peerq: this handler's result does not say whether the job succeeded. Return a bool such as "
@@ -188,6 +212,28 @@ Verdict verdict_of_error(const E& error) {
 template <class Call>
 Verdict verdict_of_call(Call call);
 
+template <class Future>
+Verdict verdict_of_future(Future& future) {
+  using Own = std::remove_const_t<Future>;
+  struct Pending final : PendingVerdict {
+    // A shared future may belong to the application, so it is copied.
+    explicit Pending(Future& given)
+        : own(static_cast<std::conditional_t<std::is_copy_constructible_v<Own>, Future&, Future&&>>(given)) {}
+    Verdict await() override {
+      return verdict_of_call([this]() -> decltype(auto) { return own.get(); });
+    }
+    Own own;
+  };
+  if (!future.valid()) return {retry("the handler returned an empty future")};
+  if constexpr (requires { decltype(future.wait_for(std::chrono::seconds(0)))::timeout; }) {
+    const auto status = future.wait_for(std::chrono::seconds(0));
+    // The work of a deferred future runs here, on the handler's thread.
+    if (status != decltype(status)::timeout)
+      return verdict_of_call([&]() -> decltype(auto) { return future.get(); });
+  }
+  return {.pending = std::make_shared<Pending>(future)};
+}
+
 template <class M>
 Verdict verdict_of_maybe(M& maybe) {
   if (maybe.has_value()) {
@@ -218,8 +264,7 @@ Verdict verdict_of([[maybe_unused]] Returned&& value) {
   } else if constexpr (ErrorValue<R>) {
     return verdict_of_error(value);
   } else if constexpr (FutureValue<R>) {
-    if (!value.valid()) return {retry("the handler returned an empty future")};
-    return verdict_of_call([&]() -> decltype(auto) { return value.get(); });
+    return verdict_of_future(value);
   } else if constexpr (MaybeValue<R>) {
     return verdict_of_maybe(value);
   } else if constexpr (ResultList<R>) {
@@ -309,6 +354,17 @@ using HandlerResult = decltype(Form::call(
     std::declval<F&>(), *Form::decode(std::declval<const Delivery&>(), std::declval<std::string&>()),
     std::declval<const Delivery&>(), std::declval<std::stop_token&>()));
 
+/// What a handler may refer to until its job has ended. `Message` is `Delivery`, or a reference to it.
+template <class Form, class Message>
+struct HandlerArguments {
+  HandlerArguments(const Delivery& given, std::stop_token token) : delivery(given), stop(std::move(token)) {}
+
+  Message delivery;
+  std::stop_token stop;
+  std::string thrown;
+  const decltype(Form::decode(delivery, thrown)) value = Form::decode(delivery, thrown);
+};
+
 /// Runs handlers that return an `R`. Specialized for coroutines in peerq/detail/asio.ipp.
 template <class Form, class F, class R = HandlerResult<Form, F>>
 class Runner final : public HandlerRunner {
@@ -316,18 +372,31 @@ class Runner final : public HandlerRunner {
   explicit Runner(F handler) : handler_(std::move(handler)) { check_handler_result<R>(); }
 
   void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
-    Verdict verdict = handle(delivery, stop);
+    Verdict verdict = start(delivery, stop);
     finish(std::move(verdict));
   }
   bool is_interruptible() const noexcept override { return Form::takes_token; }
   bool takes_token() const noexcept override { return Form::takes_token; }
 
  private:
-  Verdict handle(const Delivery& delivery, std::stop_token& stop) {
-    std::string thrown;
-    const auto value = Form::decode(delivery, thrown);
-    if (!value) return {reject(undecodable_reason(thrown))};
-    return verdict_of_call([&]() -> decltype(auto) { return Form::call(handler_, *value, delivery, stop); });
+  using Arguments = HandlerArguments<Form, const Delivery&>;
+
+  Verdict start(const Delivery& delivery, std::stop_token& stop) {
+    if constexpr (holds_future<R>()) {
+      const auto arguments = std::make_shared<Arguments>(delivery, std::move(stop));
+      Verdict verdict = handle(*arguments);
+      if (verdict.pending != nullptr) verdict.pending->arguments = arguments;
+      return verdict;
+    } else {
+      Arguments arguments(delivery, std::move(stop));
+      return handle(arguments);
+    }
+  }
+
+  Verdict handle(Arguments& job) {
+    if (!job.value) return {reject(undecodable_reason(job.thrown))};
+    return verdict_of_call(
+        [&]() -> decltype(auto) { return Form::call(handler_, *job.value, job.delivery, job.stop); });
   }
 
   F handler_;

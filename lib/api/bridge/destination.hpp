@@ -69,6 +69,8 @@ class Destination {
   virtual void enforce_timeout() {}
   /// Ends the batches in flight as soon as possible, and fails all later ones. **Thread** any.
   virtual void abort() = 0;
+  /// Whether `drop_user_code` would wait.
+  virtual bool runs_user_code() { return false; }
   /// After `abort`: waits for the application's code, and destroys it. **Thread** any but the pump's.
   virtual void drop_user_code() {}
 };

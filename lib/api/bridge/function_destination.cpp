@@ -59,6 +59,8 @@ class FunctionDestination final : public Destination {
     interrupt(lock);
   }
 
+  bool runs_user_code() override { return !std::unique_lock(call_mutex_, std::try_to_lock).owns_lock(); }
+
   void drop_user_code() override {
     const std::lock_guard calling(call_mutex_);
     function_ = {};

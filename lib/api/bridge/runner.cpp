@@ -168,7 +168,15 @@ void BridgeRunner::destroy(std::shared_ptr<BridgeRunner> runner) noexcept {
     return;
   }
   runner->stop(implicit_bridge_stop);
-  if (runner->destination_ != nullptr && !runner->is_on_pump()) runner->destination_->drop_user_code();
+  if (runner->destination_ == nullptr || runner->is_on_pump()) return;
+  if (runner->destination_->runs_user_code()) {
+    runner->node_->contain([&runner] {
+      runner->log_.write(LogLevel::warning,
+                         "it cannot be destroyed until its function returns; the function must obey its "
+                         "stop token, above all if it waits for the destroying thread");
+    });
+  }
+  runner->destination_->drop_user_code();
 }
 
 BridgeStatus BridgeRunner::status() {

@@ -11,6 +11,7 @@
 
 #include "api/consumer/thread_registry.hpp"
 #include "node/call/completion.hpp"
+#include "peerq/port/signals.hpp"
 
 namespace peerq::detail {
 
@@ -43,6 +44,13 @@ WaitGraph& wait_graph() noexcept {
   return *graph;
 }
 
+/// Unlike a thread's id, it is never reused.
+std::uint64_t number_of_this_thread() noexcept {
+  static std::atomic<std::uint64_t> last{0};
+  thread_local const std::uint64_t number = ++last;
+  return number;
+}
+
 }  // namespace
 
 void run_on_callback_lane(NodeState& node, Task task) {
@@ -53,8 +61,9 @@ void run_on_callback_lane(NodeState& node, Task task) {
 }
 
 void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std::stop_source& source,
-                                bool may_start_thread) {
-  auto request = [consumer, copy = std::stop_source(source)]() mutable {
+                                const sigset_t& mask, bool may_start_thread) {
+  auto request = [consumer, mask, copy = std::stop_source(source)]() mutable {
+    const port::SignalMask unblocked(mask);
     const UserCode scope(consumer, UserCode::Kind::other);
     copy.request_stop();
   };
@@ -71,6 +80,14 @@ void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std
   if (!has_lane) return request();
   node.core().executor().post(port::Lane::helper, std::move(request));
 }
+
+void LoopThread::note_task() noexcept {
+  const std::uint64_t own = number_of_this_thread();
+  std::uint64_t known = none;
+  if (!number_.compare_exchange_strong(known, own) && known != own) number_ = several;
+}
+
+bool LoopThread::is_caller() const noexcept { return number_ == number_of_this_thread(); }
 
 UserCode::UserCode(ConsumerKey consumer, Kind kind) noexcept
     : consumer_(consumer), kind_(kind), outer_(std::exchange(innermost_user_code, this)) {}

@@ -1,6 +1,8 @@
 #pragma once
 // How a consumer calls user code, and how it avoids waiting for user code that is waiting for it.
 
+#include <atomic>
+#include <csignal>
 #include <cstddef>
 #include <cstdint>
 #include <stop_token>
@@ -18,8 +20,25 @@ void run_on_callback_lane(NodeState& node, Task task);
 /// Stops a handler's token without waiting for its stop callbacks, which are user code, and without waiting
 /// for the callback lane. Uses a short-lived thread if `may_start_thread`, else the node's helper lane.
 /// A node that an exception has stopped has no such lane: it then uses a thread, or else the calling one.
+/// The callbacks run with the signal mask `mask`.
 void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std::stop_source& source,
-                                bool may_start_thread);
+                                const sigset_t& mask, bool may_start_thread);
+
+/// Finds out whether an executor is an event loop: it counts as one while a single thread has run all its
+/// tasks. **Thread** any.
+class LoopThread {
+ public:
+  /// Called by each task.
+  void note_task() noexcept;
+  bool has_run_task() const noexcept { return number_ != none; }
+  bool is_caller() const noexcept;
+
+ private:
+  static constexpr std::uint64_t none = 0;
+  static constexpr std::uint64_t several = UINT64_MAX;
+
+  std::atomic<std::uint64_t> number_{none};
+};
 
 /// Marks the calling thread as running user code on behalf of a consumer.
 class UserCode {

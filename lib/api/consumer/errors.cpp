@@ -53,7 +53,10 @@ bool ErrorReporter::enqueue(Error error, bool is_last) {
 }
 
 void ErrorReporter::drain_later() {
-  run_on_callback_lane(*node_, [self = shared_from_this()] { self->drain(); });
+  run_on_callback_lane(*node_, [self = shared_from_this()] {
+    const port::SignalMask mask(self->creator_mask_);
+    self->drain();
+  });
 }
 
 void ErrorReporter::report(Error error) {

@@ -14,6 +14,7 @@
 #include <thread>
 
 #include "api/consumer/callbacks.hpp"
+#include "peerq/port/signals.hpp"
 
 namespace peerq::detail {
 
@@ -48,6 +49,7 @@ class ErrorReporter : public std::enable_shared_from_this<ErrorReporter> {
   const std::shared_ptr<NodeState> node_;
   const std::string queue_name_;
   const ConsumerKey consumer_;
+  const sigset_t creator_mask_ = port::SignalsBlocked().previous();
   const std::function<void(const Error&)> on_error_;
 
   /// Guards the fields below.

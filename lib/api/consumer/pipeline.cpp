@@ -1,5 +1,7 @@
 #include "api/consumer/pipeline.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <exception>
 #include <unordered_set>
@@ -24,6 +26,20 @@ constexpr auto receive_retry = std::chrono::milliseconds(100);
 constexpr int receives_per_turn = 8;
 /// A message that must run alone is released at most this often to make way for running handlers.
 constexpr std::uint32_t lone_releases_max = 3;
+/// How long an executor may take to run its first task, before a warning.
+constexpr auto first_task_patience = std::chrono::seconds(5);
+
+/// Blocks until the verdict's future, and any that this one yields, is ready.
+Verdict final_verdict(const Verdict& pending) {
+  try {
+    Verdict verdict = pending.pending->await();
+    if (verdict.pending != nullptr) verdict = final_verdict(verdict);
+    if (!verdict.outcome && !verdict.exception) verdict.outcome = pending.outcome;
+    return verdict;
+  } catch (...) {
+    return {.exception = std::current_exception()};
+  }
+}
 
 }  // namespace
 
@@ -38,7 +54,10 @@ class ConsumerPipeline::CoroutineCall {
   CoroutineCall& operator=(const CoroutineCall&) = delete;
 
   void finish(const Verdict& verdict) {
-    if (const auto held = std::exchange(held_, nullptr)) pipeline_->finished(held, verdict, runner_);
+    const auto held = std::exchange(held_, nullptr);
+    if (held == nullptr) return;
+    if (verdict.pending != nullptr) return pipeline_->await_future(held, verdict, runner_);
+    pipeline_->finished(held, verdict, runner_);
   }
 
  private:
@@ -309,16 +328,23 @@ void ConsumerPipeline::resume_receiving() {
 }
 
 void ConsumerPipeline::call_executor() {
+  bool is_first = false;
   {
     const std::lock_guard lock(mutex_);
     if (stopping_) return;
     ++activity_.executor_calls;
+    is_first = !std::exchange(watches_executor_, true);
   }
+  if (is_first && !node().is_simulated()) watch_executor();
   try {
+    const port::SignalMask mask(creator_mask_);
     const UserCode scope(with_.key, UserCode::Kind::executor);
     // The task counts once in `scheduled_`, even if the executor runs it again.
     with_.options.executor([self = shared_from_this()]() mutable {
-      if (const auto pipeline = std::exchange(self, nullptr)) pipeline->run_next();
+      const auto pipeline = std::exchange(self, nullptr);
+      if (pipeline == nullptr) return;
+      pipeline->loop_.note_task();
+      pipeline->run_next();
     });
   } catch (...) {
     contain([this] {
@@ -333,6 +359,20 @@ void ConsumerPipeline::call_executor() {
     --activity_.executor_calls;
   }
   advance();
+}
+
+/// Before the first task, the loop's thread is unknown, so a call that blocks it cannot be refused.
+void ConsumerPipeline::watch_executor() {
+  const auto check = [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (self == nullptr || self->loop_.has_run_task() || self->is_stopping()) return;
+    self->node().core().observer().log(
+        LogLevel::warning,
+        fmt::format("queue {}: the consumer's executor has run no task in {} s; if it is an event loop, run "
+                    "it, and do not block its thread, as drain() does",
+                    self->queue().name(), first_task_patience.count()));
+  };
+  contain([&] { node().call_at(node().core().clock().steady() + first_task_patience, check); });
 }
 
 /// A task takes its message only when it runs, so stopping never waits for a task that is still queued.
@@ -380,6 +420,7 @@ void ConsumerPipeline::run_function(std::shared_ptr<HandlerRunner> runner, const
   } catch (...) {
     verdict.exception = std::current_exception();
   }
+  if (verdict.pending != nullptr) return await_future(held, verdict, std::move(runner));
   finished(held, verdict, runner);
 }
 
@@ -394,6 +435,40 @@ void ConsumerPipeline::run_coroutine(std::shared_ptr<HandlerRunner> runner, cons
   } catch (...) {
     call->finish({.exception = std::current_exception()});
   }
+}
+
+/// The future may need the executor's thread, so another one waits for it. A simulation has no other.
+void ConsumerPipeline::await_future(const HeldPtr& held, const Verdict& verdict,
+                                    std::shared_ptr<HandlerRunner> runner) {
+  {
+    const std::lock_guard lock(mutex_);
+    ++activity_.futures;
+  }
+  verdict.pending->runner = std::move(runner);
+  const auto wait = [self = shared_from_this(), held](const Verdict& pending) {
+    const Verdict result = final_verdict(pending);
+    pending.pending->arguments.reset();
+    auto own_runner = std::move(pending.pending->runner);
+    {
+      const std::lock_guard lock(self->mutex_);
+      --self->activity_.futures;
+    }
+    self->finished(held, result, own_runner);
+  };
+  if (!with_.options.executor || node().is_simulated()) return wait(verdict);
+  try {
+    ThreadRegistry& threads = *node().consumer_threads();
+    threads.join(&node(), {});  // frees the stacks of earlier such threads
+    return threads.start(&node(), "peerq-future", [wait, verdict] { wait(verdict); });
+  } catch (const std::exception& failure) {
+    contain([&] {
+      with_.errors->report(
+          {errc::limit_exceeded, fmt::format("cannot start a thread to wait for a handler's future, so the "
+                                             "executor's thread waits: {}",
+                                             failure.what())});
+    });
+  }
+  wait(verdict);
 }
 
 // Settling

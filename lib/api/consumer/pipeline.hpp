@@ -28,6 +28,7 @@
 #include "api/consumer/settlement.hpp"
 #include "api/consumer/threads.hpp"
 #include "api/consumer/window_hold.hpp"
+#include "peerq/port/signals.hpp"
 
 namespace peerq::detail {
 
@@ -35,6 +36,8 @@ namespace peerq::detail {
 struct ConsumerActivity {
   /// Handlers that have taken a message and have not ended. At most `ConsumerOptions::concurrency`.
   std::size_t handlers = 0;
+  /// Those of them that have returned a future, which is not ready yet.
+  std::size_t futures = 0;
   /// Calls of `ConsumerOptions::executor` that have not returned.
   std::size_t executor_calls = 0;
   /// Receives and settlements in flight, and one for each lease that is being released. A request counts
@@ -96,6 +99,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   ConsumerStatistics statistics() const;
   Result<void> status() const;
   bool is_stopping() const;
+  /// Whether the calling thread is the event loop on which the handlers start.
+  bool is_on_loop() const noexcept { return loop_.is_caller() && !node().is_simulated(); }
   const Queue& queue() const noexcept { return with_.queue; }
 
  private:
@@ -124,9 +129,11 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   HeldList drop_surplus();
   std::size_t startable() const;
   void call_executor();
+  void watch_executor();
   void run_next();
   void run_function(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held);
   void run_coroutine(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held);
+  void await_future(const HeldPtr& held, const Verdict& verdict, std::shared_ptr<HandlerRunner> runner);
   void finished(const HeldPtr& held, const Verdict& verdict, std::shared_ptr<HandlerRunner>& runner);
   void settle(std::unique_lock<std::mutex> lock, const HeldPtr& held, const Decision& decision);
   void end_settlement(Held& held) noexcept;
@@ -156,6 +163,9 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   const bool is_interruptible_;
   /// Set by `start`, before the first receive, and constant afterwards.
   std::shared_ptr<LeaseKeeper> leases_;
+  /// The node's threads block signals, which a thread or process that user code starts there would inherit.
+  const sigset_t creator_mask_ = port::SignalsBlocked().previous();
+  LoopThread loop_;
 
   /// Guards the fields below that are not atomic. It is taken before the lease keeper's mutex.
   mutable std::mutex mutex_;
@@ -185,6 +195,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   bool receiving_ = false;
   /// No receive and no handler starts any more. It is never reset.
   bool stopping_ = false;
+  /// The timer of `watch_executor` has been set.
+  bool watches_executor_ = false;
   /// The timer of `watch_interrupted` has been set.
   bool watching_ = false;
   /// The timer that calls `abandon_requests` has been set.

@@ -137,7 +137,7 @@ void ConsumerPipeline::interrupt_handlers() {
 void ConsumerPipeline::interrupt_in_background(const HeldList& messages) {
   if (!is_interruptible_) return;
   for (const auto& held : messages) {
-    request_stop_in_background(node(), with_.key, held->stop, !with_.options.executor);
+    request_stop_in_background(node(), with_.key, held->stop, creator_mask_, !with_.options.executor);
   }
 }
 

@@ -124,11 +124,23 @@ bool ConsumerState::may_block(const ConsumerWait& wait) const {
 
 SteadyTime ConsumerState::short_deadline() const { return now() + short_wait; }
 
-/// Does not wait for a handler on the calling thread. False at `until`, or when coroutines cannot resume.
+bool ConsumerState::has_futures() const {
+  return pipeline_->wait(now(), [](const ConsumerActivity& activity) { return activity.futures > 0; });
+}
+
+/// Does not wait for a handler on the calling thread. False at `until`, when coroutines cannot resume, or
+/// when the event loop has waited for futures for `short_wait`, in which another thread might complete them.
 bool ConsumerState::wait_for_handlers(SteadyTime until) {
   if (node_->is_simulated() && until == SteadyTime::never()) until = now() + simulated_wait_max;
   const std::size_t own = UserCode::count(key_, UserCode::Kind::handler);
   const auto have_ended = [own](const ConsumerActivity& activity) { return activity.handlers <= own; };
+  const SteadyTime late_at = short_deadline();
+  if (host_ == nullptr && late_at < until && !pipeline_->wait(late_at, have_ended) && has_futures()) {
+    pipeline_->warn_of_running(
+        "; if its future needs the thread that is stopping the consumer, call stop_async there, and wait "
+        "for the answer");
+    if (pipeline_->is_on_loop()) return false;
+  }
   while (host_ != nullptr && now() + executor_poll < until) {
     if (!can_resume()) return pipeline_->wait(now(), have_ended);
     if (pipeline_->wait(now() + executor_poll, have_ended)) return true;
@@ -141,6 +153,8 @@ bool ConsumerState::wait_for_handlers(SteadyTime until) {
 bool ConsumerState::wait_for_requests(SteadyTime until) {
   // A `RunOn::any_thread` callback may be on the very thread that would complete them.
   if (node::completes_here(node_->core().executor())) until = now();
+  // The executor may wait until its loop has run the task.
+  if (pipeline_->is_on_loop()) until = std::min(until, short_deadline());
   // The pipeline's own timer does not fire while the application's executor is blocked.
   const SteadyTime overdue_at = now() + limits::settlement_patience;
   const auto have_ended = [](const ConsumerActivity& activity) { return !activity.awaits_requests(); };
@@ -223,7 +237,8 @@ Result<Drained> ConsumerState::drain(const DrainOptions& options) {
 }
 
 bool ConsumerState::needs_caller_to_drain(QueueId queue) const {
-  if (Access::handle(pipeline_->queue())->id != queue || resumes_during_drain()) return false;
+  if (Access::handle(pipeline_->queue())->id != queue) return false;
+  if (resumes_during_drain() && !pipeline_->is_on_loop()) return false;
   const auto is_idle = [](const ConsumerActivity& activity) { return activity.handlers == 0; };
   return !pipeline_->is_stopping() || !pipeline_->wait(now(), is_idle);
 }
@@ -237,10 +252,9 @@ Result<bool> ConsumerState::is_running() const {
 
 /// A handler can still be running: it has settled its message itself or lost its lease, or has got a new one.
 Error ConsumerState::stop_after_drain(SteadyTime deadline, const std::stop_token& token) {
-  constexpr auto grace = std::chrono::seconds(30);  // the default of `Consumer::stop`
   const ConsumerWait wait(key_);
   pipeline_->stop();
-  pipeline_->interrupt_handlers_at(now() + grace);
+  pipeline_->interrupt_handlers_at(now() + limits::stop_grace_default);
   while (may_block(wait) && !wait_for_handlers(std::min(deadline, now() + executor_poll))) {
     if (!token.stop_requested() && now() < deadline) continue;
     pipeline_->interrupt_handlers_at(now());
@@ -274,7 +288,8 @@ void ConsumerState::shut_down() {
   const bool blocks = may_block(wait);
   pipeline_->stop();
   pipeline_->interrupt_handlers();
-  const bool have_ended = wait_for_handlers(blocks ? SteadyTime::never() : short_deadline());
+  const bool has_own_limit = !blocks && !futures_need_caller();
+  const bool have_ended = wait_for_handlers(has_own_limit ? short_deadline() : SteadyTime::never());
   if (!have_ended && !can_resume()) {
     pipeline_->abandon_handlers();
   } else if (!have_ended) {
@@ -298,7 +313,7 @@ Result<void> ConsumerState::status() const {
 
 bool ConsumerState::thread_needs_caller() const {
   const auto is_idle = [](const ConsumerActivity& activity) { return activity.handlers == 0; };
-  return !threads_->empty() && !can_resume() && !pipeline_->wait(now(), is_idle);
+  return futures_need_caller() || (!threads_->empty() && !can_resume() && !pipeline_->wait(now(), is_idle));
 }
 
 ConsumerStatistics ConsumerState::statistics() const {

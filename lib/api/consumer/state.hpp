@@ -30,9 +30,9 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
 
   ConsumerStatistics statistics() const;
   Result<void> status() const;
-  /// Whether the consumer's thread cannot end before a coroutine that needs the calling thread has ended.
+  /// Whether a thread of the consumer waits for a coroutine or future that may need the calling thread.
   bool thread_needs_caller() const;
-  /// Whether it handles this queue with coroutines that cannot run while the calling thread waits.
+  /// Whether it handles this queue with handlers that cannot run while the calling thread waits.
   bool needs_caller_to_drain(QueueId queue) const;
   SteadyTime now() const noexcept { return node_->core().clock().steady(); }
 
@@ -43,7 +43,9 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   void shut_down();
   Result<bool> is_running() const;
   Error stop_after_drain(SteadyTime deadline, const std::stop_token& token);
-  bool can_resume() const { return host_ == nullptr || host_->can_resume(); }
+  bool has_futures() const;
+  bool futures_need_caller() const { return pipeline_->is_on_loop() && has_futures(); }
+  bool can_resume() const { return (host_ == nullptr || host_->can_resume()) && !futures_need_caller(); }
   /// A simulation has only one thread, but runs the coroutines inside its waits.
   bool resumes_during_drain() const { return node_->is_simulated() || can_resume(); }
   bool may_block(const ConsumerWait& wait) const;

@@ -58,7 +58,7 @@ bool is_drain_outage(const NodeState& state, const Error& error) {
   return node::is_unanswered(error) || error == errc::unreachable;
 }
 
-bool coroutines_of_queue_need_caller(const QueueHandle& queue) {
+bool handlers_of_queue_need_caller(const QueueHandle& queue) {
   return std::ranges::any_of(queue.node->consumers(), [&queue](const auto& weak) {
     const auto consumer = weak.lock();
     return consumer != nullptr && consumer->needs_caller_to_drain(queue.id);
@@ -253,10 +253,10 @@ Result<Drained> wait_until_empty(const Queue& queue, const DrainOptions& options
         fmt::format("a handler of queue \"{}\" cannot wait until it is empty: it would wait for itself",
                     handle.name));
   }
-  if (coroutines_of_queue_need_caller(handle)) {
+  if (handlers_of_queue_need_caller(handle)) {
     return Error(errc::invalid_argument,
                  fmt::format("cannot wait until queue \"{}\" is empty: the executor of its consumer's "
-                             "coroutines needs the calling thread, or has stopped",
+                             "handlers needs the calling thread, or has stopped",
                              handle.name));
   }
   const port::Executor& executor = handle.node->core().executor();

@@ -111,6 +111,8 @@ using namespace peerq::c;
 
 const char* peerq_version() { return PEERQ_VERSION_STRING; }
 
+int64_t peerq_default_grace_ms() { return peerq::limits::stop_grace_default.count(); }
+
 const char* peerq_code_name(int code) {
   if (code < 0 || code > UINT8_MAX) return nullptr;
   const std::string_view name = name_of(static_cast<errc>(code));

@@ -92,6 +92,26 @@ TEST_CASE("a consumer whose executor drops its tasks releases their messages whe
   CHECK(queue.statistics().value().ready == 1);
 }
 
+TEST_CASE("by default, a stop releases a running job 25 s later, before Kubernetes would kill it") {
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = node.create_queue("jobs").value();
+  const Queue empty = node.create_queue("empty").value();
+  REQUIRE(queue.send("job"));
+  Consumer* self = nullptr;
+  Consumer consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
+    self->stop();
+    CHECK(empty.receive({.wait = 20s}));
+    CHECK(empty.receive({.wait = 4s}));
+    CHECK_FALSE(stop.stop_requested());
+    CHECK(empty.receive({.wait = 2s}));
+    CHECK(stop.stop_requested());
+  });
+  self = &consumer;
+  simulation.run_for(29s);
+  CHECK(queue.statistics().value().ready == 1);
+}
+
 /// Leases up to four messages and lets the leases expire, as a killed consumer does.
 void lose_leases(testkit::Simulation& simulation, const Queue& queue, int times) {
   for (int i = 0; i < times; ++i) {

@@ -84,7 +84,7 @@ def _parse_arguments() -> tuple[argparse.Namespace, Settings]:
         help="messages to receive ahead of all processes (default: as many as suit the jobs)")
     add("--timeout", metavar="TIME", type=_duration, help="a longer job is ended and fails (default: none)")
     add("--grace", metavar="TIME", type=_duration, default=DEFAULT_GRACE_SECONDS,
-        help="how long jobs may continue after a signal (default: %(default)ss)")
+        help="how long jobs may continue after a signal (default: %(default)gs)")
     add("--option", metavar="NAME=VALUE", type=_option, action="append", default=[],
         help="an option of peerq.open or peerq.connect, such as user=ann; can be repeated")
     add("--password-file", metavar="FILE", type=Path, help="has the user's password on its first line")

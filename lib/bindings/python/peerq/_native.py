@@ -21,7 +21,7 @@ _TYPES: dict[str, Any] = {
     "v": None, "i": c_int, "l": c_int64, "z": c_size_t, "s": c_char_p, "p": c_void_p,
 }
 PROTOTYPES = {
-    "version": "s:", "code_name": "s:i", "is_retryable": "i:i",
+    "version": "s:", "code_name": "s:i", "is_retryable": "i:i", "default_grace_ms": "l:",
     "error_code": "i:p", "error_text": "s:p", "error_happened": "i:p", "error_free": "v:p",
     "options_new": "i:pp", "options_set_bytes": "i:pspzp", "options_free": "v:p", "parse_duration": "i:spp",
     "record_count": "z:p", "record_read": "v:pzppp", "record_get": "p:psp", "record_free": "v:p",

@@ -32,8 +32,7 @@ if TYPE_CHECKING:
 _SEND_OPTIONS = ("delay", "deliver_at", "time_to_live", "priority", "group_id", "deduplication_id",
                  "attributes", "reply_to", "correlation_id", "subject", "timeout", "unique_key")
 _PRIORITY = _SEND_OPTIONS.index("priority")
-# Kubernetes kills a process 30 s after SIGTERM by default.
-DEFAULT_GRACE_SECONDS = 25
+DEFAULT_GRACE_SECONDS: float = library.peerq_default_grace_ms() / 1000
 _IdBuffer = c_char * ID_SIZE
 
 if TYPE_CHECKING:

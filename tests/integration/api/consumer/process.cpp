@@ -242,5 +242,49 @@ TEST_CASE("the library's threads block signals, except while they run a handler"
   }));
 }
 
+/// Starts a program, and returns whether SIGTERM ends it.
+bool child_obeys_sigterm() {
+  std::string name = "sleep";
+  std::string seconds = "2";
+  const std::array<char*, 3> arguments{name.data(), seconds.data(), nullptr};
+  pid_t child = 0;
+  if (::posix_spawnp(&child, "sleep", nullptr, nullptr, arguments.data(), environ) != 0) return false;
+  ::kill(child, SIGTERM);
+  int status = 0;
+  return ::waitpid(child, &status, 0) == child && WIFSIGNALED(status);
+}
+
+TEST_CASE("SIGTERM ends a program that a consumer's handler or callback has started", "[api][consumer]") {
+  OpenedNode opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::promise<bool> obeys;
+  const auto start_child = [&obeys](const auto&) { obeys.set_value(child_obeys_sigterm()); };
+  std::jthread thread;
+  std::optional<Consumer> consumer;
+  SECTION("on its own thread") { consumer.emplace(queue, start_child); }
+  SECTION("inside the executor") {
+    consumer.emplace(queue, ConsumerOptions{.executor = [](Task task) { task(); }}, start_child);
+  }
+  SECTION("on a thread that the executor starts") {
+    const auto start_thread = [&thread](Task task) { thread = std::jthread(std::move(task)); };
+    consumer.emplace(queue, ConsumerOptions{.executor = start_thread}, start_child);
+  }
+  SECTION("in on_error") {
+    consumer.emplace(queue, ConsumerOptions{.on_error = start_child},
+                     [](const Delivery&) { return retry_in(Milliseconds::max()); });
+  }
+  SECTION("in a stop callback") {
+    consumer.emplace(queue, [&](const Delivery& job, const std::stop_token& stop) {
+      const std::stop_callback on_stop(stop, [&] { start_child(job); });
+      job.erase().value();
+      wait_until("the token is stopped", [&] { return stop.stop_requested(); });
+    });
+    REQUIRE(eventually([&] { return queue.statistics().value().deleted == 1; }));
+    consumer->stop_async(0ms, {});
+  }
+  CHECK(obeys.get_future().get());
+}
+
 }  // namespace
 }  // namespace peerq::test
