@@ -20,8 +20,12 @@ namespace {
 class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
  public:
   Strand(HostExecutor& host, port::Lane lane, std::function<void()> on_exception,
-         std::shared_ptr<port::HostClosing> closing) noexcept
-      : host_(host), lane_(lane), on_exception_(std::move(on_exception)), closing_(std::move(closing)) {}
+         std::shared_ptr<port::HostClosing> closing, std::shared_ptr<HostLoop> loop) noexcept
+      : host_(host),
+        lane_(lane),
+        on_exception_(std::move(on_exception)),
+        closing_(std::move(closing)),
+        loop_(std::move(loop)) {}
 
   void post(Task task) {
     queue_.push(std::move(task));
@@ -31,6 +35,12 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   void set_timer(const void* owner, SteadyTime at, Task task) {
     timers_.set(owner, at, std::move(task));
     if (at < host_timer_at_.load()) schedule();
+  }
+
+  /// Takes the next turn on the calling thread, if one is due.
+  void run_if_due() {
+    if (timers_.next() <= steady_now()) schedule();
+    run();
   }
 
   void request_stop() noexcept { stopping_.store(true); }
@@ -144,6 +154,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     std::uint32_t expected = scheduled;
     if (!state_.compare_exchange_strong(expected, running)) return;
     begin_running();
+    if (lane_ == port::Lane::core) loop_->last_thread.store(std::this_thread::get_id());
     for (int i = 0; i < tasks_per_turn && !stopping_.load(); ++i) {
       if (!run_next()) break;
     }
@@ -186,6 +197,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   const port::Lane lane_;
   const std::function<void()> on_exception_;
   const std::shared_ptr<port::HostClosing> closing_;
+  const std::shared_ptr<HostLoop> loop_;
   /// The time of the earliest timer requested from the application; never once that timer has fired.
   std::atomic<SteadyTime> host_timer_at_{SteadyTime::never()};
   /// Cycles through idle, scheduled and running. Only the thread that set `running` changes it again.
@@ -195,9 +207,13 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 class HostedExecutor final : public LaneExecutor<Strand> {
  public:
   HostedExecutor(HostExecutor& host, const std::function<void()>& on_exception,
-                 const std::shared_ptr<port::HostClosing>& closing) {
+                 const std::shared_ptr<port::HostClosing>& closing, std::shared_ptr<HostLoop> loop)
+      : loop_(std::move(loop)) {
     for (std::size_t i = 0; i < lanes_.size(); ++i)
-      lanes_[i] = std::make_shared<Strand>(host, static_cast<port::Lane>(i), on_exception, closing);
+      lanes_[i] = std::make_shared<Strand>(host, static_cast<port::Lane>(i), on_exception, closing, loop_);
+    const std::lock_guard lock(loop_->mutex);
+    std::erase_if(loop_->lanes, [](const auto& lane) { return lane.expired(); });
+    loop_->lanes.push_back(at(port::Lane::core).weak_from_this());
   }
   ~HostedExecutor() override { stop(); }
 
@@ -206,18 +222,42 @@ class HostedExecutor final : public LaneExecutor<Strand> {
     at(lane).post(std::move(task));
   }
 
+  void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override {
+    constexpr auto loop_poll = std::chrono::milliseconds(2);
+    while (loop_->last_thread.load() == std::this_thread::get_id() && !runs_caller()) {
+      LaneExecutor::wait(word, old, std::min(deadline, steady_now() + loop_poll));
+      if (word.load() != old || steady_now() >= deadline || stopping_.load()) return;
+      run_core_lanes();
+    }
+    LaneExecutor::wait(word, old, deadline);
+  }
+
  private:
+  /// Without the lock, because a task may add a lane.
+  void run_core_lanes() {
+    for (std::size_t i = 0;; ++i) {
+      std::unique_lock lock(loop_->mutex);
+      if (i >= loop_->lanes.size()) return;
+      const auto lane = std::static_pointer_cast<Strand>(loop_->lanes[i].lock());
+      lock.unlock();
+      if (lane != nullptr) lane->run_if_due();
+    }
+  }
+
   void finish_lanes() override {
     for (auto& lane : lanes_) lane->finish();
   }
+
+  const std::shared_ptr<HostLoop> loop_;
 };
 
 }  // namespace
 
 std::unique_ptr<port::Executor> make_hosted_executor(HostExecutor& host,
                                                      const std::function<void()>& on_exception,
-                                                     const std::shared_ptr<port::HostClosing>& closing) {
-  return std::make_unique<HostedExecutor>(host, on_exception, closing);
+                                                     const std::shared_ptr<port::HostClosing>& closing,
+                                                     const std::shared_ptr<HostLoop>& loop) {
+  return std::make_unique<HostedExecutor>(host, on_exception, closing, loop);
 }
 
 void throw_lost_task() {

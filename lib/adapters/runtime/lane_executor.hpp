@@ -150,7 +150,7 @@ class LaneExecutor : public port::Executor {
     if (!stopping_.load()) at(port::Lane::core).set_timer(owner, time, std::move(task));
   }
 
-  void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) final {
+  void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override {
     wait_point_.wait(word, old, deadline);
   }
 

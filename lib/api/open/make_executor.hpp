@@ -15,20 +15,22 @@ namespace peerq::detail {
 
 /// Lanes on the threads of `host`.
 inline std::shared_ptr<port::Executor> make_lanes_on(HostExecutor& host,
-                                                     const std::shared_ptr<node::ExceptionGuard>& guard) {
+                                                     const std::shared_ptr<node::ExceptionGuard>& guard,
+                                                     const std::shared_ptr<runtime::HostLoop>& loop) {
   const auto fail = [guard] { guard->fail(); };
   const std::shared_ptr<port::HostClosing> closing(guard, &guard->host_closing());
-  return node::make_guarded_executor(guard, runtime::make_hosted_executor(host, fail, closing));
+  return node::make_guarded_executor(guard, runtime::make_hosted_executor(host, fail, closing, loop));
 }
 
 /// The main executor of `guard`. Wraps the host's executor, or starts threads if `host` is null.
 /// **Errors** limit_exceeded.
 inline Result<std::shared_ptr<port::Executor>> make_executor(
     const std::shared_ptr<HostExecutor>& host, const std::shared_ptr<Observer>& observer,
-    const std::shared_ptr<node::ExceptionGuard>& guard) {
+    const std::shared_ptr<node::ExceptionGuard>& guard,
+    const std::shared_ptr<runtime::HostLoop>& loop = std::make_shared<runtime::HostLoop>()) {
   std::shared_ptr<port::Executor> executor;
   if (host != nullptr) {
-    executor = make_lanes_on(*host, guard);
+    executor = make_lanes_on(*host, guard, loop);
   } else {
     auto threads = runtime::make_thread_executor(observer);
     if (!threads) return std::move(threads).error();

@@ -65,6 +65,7 @@ namespace {
 struct HostEnvironment {
   storage::SystemFileSystem file_system;
   std::shared_ptr<HostExecutor> host;
+  std::shared_ptr<runtime::HostLoop> loop = std::make_shared<runtime::HostLoop>();
   std::shared_ptr<storage::DiskShare> disk = std::make_shared<storage::DiskShare>();
   std::shared_ptr<storage::DeltaShare> memory;
   storage::ShrinkOptions shrink;
@@ -131,7 +132,8 @@ detail::SpreadDependencies spread_dependencies(const port::StoreOptions& options
   const std::shared_ptr<HostExecutor> host = pool != nullptr ? pool : environment->host;
   return {.stores = storage::make_replica_directories(options.directory, open),
           .store_options = options,
-          .make_executor = [host, guard = parts.guard] { return detail::make_lanes_on(*host, guard); },
+          .make_executor = [host, guard = parts.guard,
+                            loop = environment->loop] { return detail::make_lanes_on(*host, guard, loop); },
           .stop_threads = pool != nullptr ? [pool] { pool->stop(); } : std::function<void()>(),
           .ensure_thread = [pool] { return pool == nullptr || pool->ensure_thread(); }};
 }
@@ -216,7 +218,7 @@ Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_o
 }
 
 Result<void> start_threads(detail::NodeDependencies& parts, const HostEnvironment& environment) {
-  auto executor = detail::make_executor(environment.host, parts.observer, parts.guard);
+  auto executor = detail::make_executor(environment.host, parts.observer, parts.guard, environment.loop);
   if (!executor) return std::move(executor).error();
   parts.executor = std::move(*executor);
   return {};

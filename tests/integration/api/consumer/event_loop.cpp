@@ -1,0 +1,249 @@
+// Consumers in a program with a single-threaded event loop. The test's own thread ends every wait of the
+// loop, so a deadlock fails within seconds.
+
+#include <atomic>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_future.hpp>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <future>
+#include <optional>
+#include <thread>
+
+#include "integration/support/opened.hpp"
+#include "integration/support/warning_log.hpp"
+#include "peerq/asio.hpp"
+#include "peerq/bridge.hpp"
+#include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+template <class T>
+bool ends_within(const std::future<T>& future, Milliseconds limit) {
+  return future.wait_for(limit) == std::future_status::ready;
+}
+
+struct LoopProgram {
+  /// Runs `call` on the loop.
+  template <class Call>
+  auto on_loop(Call call) {
+    return boost::asio::post(loop, boost::asio::use_future(std::move(call)));
+  }
+  std::function<void(Task)> executor() {
+    return [this](Task task) { boost::asio::post(loop, std::move(task)); };
+  }
+  /// Returns when a handler has returned the future of `result`.
+  void start_job(const ConsumerOptions& options) {
+    jobs.send("job").value();
+    consumer.emplace(jobs, options, [this](const Delivery&) {
+      has_begun = true;
+      return result.get_future();
+    });
+    wait_until("the job has begun", [this] { return has_begun.load(); });
+  }
+  bool logs(std::string_view text) const {
+    return eventually([&] { return log->warnings().find(text) != std::string::npos; });
+  }
+  bool deletes(std::uint64_t count) const {
+    return eventually([&] { return jobs.statistics().value().deleted == count; });
+  }
+
+  std::shared_ptr<WarningLog> log = std::make_shared<WarningLog>();
+  Node node = Node::open_in_memory({.observer = log}).value();
+  Queue jobs = node.declare_queue("jobs", {.retry = {.base = 1h}}).value();
+  boost::asio::thread_pool loop{1};
+  std::atomic<bool> has_begun = false;
+  std::optional<Consumer> consumer;
+  std::promise<void> result;
+};
+
+TEST_CASE_METHOD(LoopProgram, "event loop: futures overlap, and the loop runs while they are pending") {
+  const TypedQueue<std::string, StringCodec> names(jobs);
+  const std::string good(100, 'g');
+  for (const auto& name : {good, good, std::string("bad")}) REQUIRE(names.send(name));
+  const std::shared_future<void> gate = result.get_future().share();
+  std::atomic<int> begun = 0;
+  const auto start = [&](const std::string& name) {
+    ++begun;
+    return std::async(std::launch::async, [&name, &good, gate] {
+      gate.wait();
+      return name == good;  // the argument is still valid
+    });
+  };
+  const ConsumerOptions options{.concurrency = 3, .executor = executor()};
+  const auto coroutine = [&](const std::string& name) -> boost::asio::awaitable<std::future<bool>> {
+    co_return start(name);
+  };
+  std::optional<Consumer> worker;
+  SECTION("a future") { worker.emplace(names.consume(options, start)); }
+  SECTION("in an optional") {
+    worker.emplace(
+        names.consume(options, [&](const std::string& name) { return std::optional(start(name)); }));
+  }
+  SECTION("from a coroutine") { worker.emplace(names.consume(options, coroutine)); }
+  CHECK(eventually([&] { return begun == 3; }, 3s));
+  CHECK(ends_within(on_loop([] {}), 3s));
+  CHECK(jobs.statistics().value().in_flight == 3);
+  result.set_value();
+  CHECK(eventually([&] { return jobs.statistics().value().delayed == 1; }));
+  CHECK(deletes(2));
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: a deferred future runs on the loop, and a broken one fails") {
+  for (const char* body : {"deferred", "broken"}) REQUIRE(jobs.send(body));
+  std::optional<std::promise<bool>> dropped(std::in_place);
+  auto broken = dropped->get_future();
+  consumer.emplace(jobs, ConsumerOptions{.executor = executor()}, [&](const Delivery& job) {
+    const auto is_on_loop = [this] { return loop.get_executor().running_in_this_thread(); };
+    if (job.body() == "deferred") return std::async(std::launch::deferred, is_on_loop);
+    has_begun = true;
+    return std::move(broken);
+  });
+  CHECK(eventually([&] { return has_begun.load(); }));
+  CHECK(ends_within(on_loop([] {}), 3s));
+  dropped.reset();
+  CHECK(logs("promise"));
+  CHECK(deletes(1));
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: stop on the loop returns, and the job ends afterwards") {
+  start_job({.executor = executor()});
+  CHECK(ends_within(on_loop([this] { consumer->stop(); }), 3s));
+  CHECK(jobs.statistics().value().in_flight == 1);
+  result.set_value();
+  CHECK(deletes(1));
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: stop_within on the loop names the job that it cannot wait for") {
+  start_job({.executor = executor()});
+  auto stopped = on_loop([this] { return consumer->stop_within(50ms); });
+  CHECK(ends_within(stopped, 3s));
+  result.set_value();
+  CHECK(stopped.get().error().detail.ends_with("is still running"));
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: the destructor and close give up on a future after 5 s") {
+  const bool closes = GENERATE(false, true);
+  const Queue queue = jobs;
+  start_job({.executor = executor()});
+  auto ended = on_loop([&] {
+    if (closes) return node.close(1h);
+    consumer.reset();
+    return Result<void>();
+  });
+  CHECK(ends_within(ended, 10s));
+  CHECK(logs("call stop_async"));
+  if (!closes) CHECK(queue.statistics().value().ready == 1);
+  result.set_value();
+  CHECK(ended.get());
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: the destructor waits for a future that another thread completes") {
+  start_job({.executor = executor()});
+  auto ended = on_loop([this] { consumer.reset(); });
+  CHECK_FALSE(ends_within(ended, 200ms));
+  result.set_value();
+  ended.get();
+  CHECK(jobs.statistics().value().deleted == 1);
+  CHECK(log->warnings().empty());
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: a stop that waits for a future of an unknown thread says so") {
+  start_job({});
+  const auto stopped = on_loop([this] { consumer->stop(); });
+  CHECK(logs("call stop_async"));
+  result.set_value();
+  stopped.wait();
+  CHECK(jobs.statistics().value().deleted == 1);
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: the loop cannot wait until its own queue is empty") {
+  REQUIRE(jobs.send("job"));
+  consumer.emplace(jobs, ConsumerOptions{.executor = executor()}, [](const Delivery&) {});
+  REQUIRE(deletes(1));
+  const bool drains = GENERATE(false, true);
+  const auto wait = [&] {
+    jobs.send("another").value();
+    return drains ? consumer->drain({.timeout = 2s}) : jobs.wait_until_empty({.timeout = 2s});
+  };
+  CHECK(on_loop(wait).get().error().code == errc::invalid_argument);
+  CHECK(consumer->drain({.timeout = 10s}));
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: a loop that has never run a handler is reported") {
+  const auto blocked = on_loop([this] { result.get_future().wait(); });
+  REQUIRE(jobs.send("job"));
+  consumer.emplace(jobs, ConsumerOptions{.executor = executor()}, [](const Delivery&) {});
+  CHECK(logs("executor has run no task"));
+  result.set_value();
+  CHECK(deletes(1));
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: stop on the loop outlasts an executor that waits for the loop") {
+  REQUIRE(jobs.send("job"));
+  std::atomic<int> calls = 0;
+  const auto post_and_wait = [&](Task task) {
+    ++calls;
+    const auto posted = on_loop([shared = std::make_shared<Task>(std::move(task))] { (*shared)(); });
+    posted.wait_for(12s);
+  };
+  consumer.emplace(jobs, ConsumerOptions{.executor = post_and_wait}, [](const Delivery&) {});
+  REQUIRE(deletes(1));
+  const auto stopped = on_loop([&] {
+    jobs.send("another").value();
+    wait_until("the executor is called", [&] { return calls == 2; });
+    consumer->stop();
+  });
+  CHECK(ends_within(stopped, 9s));
+  consumer->stop();
+  CHECK(jobs.statistics().value().ready == 1);
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: a bridge's destructor says that it waits for the function") {
+  REQUIRE(jobs.send("job"));
+  const auto send = [this](std::span<const BridgeMessage>) {
+    has_begun = true;
+    result.get_future().wait();
+    return std::vector<BridgeVerdict>();
+  };
+  std::optional<Bridge> bridge(std::in_place, jobs, BridgeOptions{.send = send});
+  REQUIRE(eventually([&] { return has_begun.load(); }));
+  const auto destroyed = on_loop([&] { bridge.reset(); });
+  CHECK(logs("until its function returns"));
+  result.set_value();
+  destroyed.wait();
+}
+
+TEST_CASE("event loop: a blocking call ends on the loop that runs its node") {
+  const TemporaryDirectory directory;
+  boost::asio::io_context io;
+  boost::asio::thread_pool blocking(3);
+  auto work = boost::asio::make_work_guard(io);
+  std::jthread loop([&io] { io.run(); });
+  const auto executor = make_asio_executor(io.get_executor(), blocking.get_executor());
+  Node node = Node::open({.data_dir = directory.inside("data"), .executor = executor}).value();
+  const Queue queue = node.create_queue("jobs").value();
+  REQUIRE(queue.receive({.wait = 10ms}));
+  const auto calls = [&] {
+    queue.send("later", {.delay = 50ms}).value();
+    queue.receive({.wait = 10s}).value().at(0).erase().value();
+    const Queue spread = node.create_queue("spread", {.placement = QueuePlacement::spread}).value();
+    spread.send("later", {.delay = 50ms}).value();
+    return std::string(spread.receive({.wait = 10s}).value().at(0).body());
+  };
+  auto body = boost::asio::post(io, boost::asio::use_future(calls));
+  CHECK(ends_within(body, 10s));
+  std::jthread rescue([&io] { io.run(); });
+  CHECK_NOTHROW(body.get());
+  CHECK(node.close());
+  io.stop();
+}
+
+}  // namespace
+}  // namespace peerq::test
