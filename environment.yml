@@ -34,10 +34,11 @@ dependencies:
   - groff
   - python>=3.10
   - rapidcheck
-  # The examples email and media
+  # The examples email, libuv and media
   - aiosmtpd
   - libcurl
   - libpng
+  - libuv
   - zlib
   # The example mqtt
   - mosquitto>=2
