@@ -141,7 +141,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// this queue. Parked messages and parked groups are reported instead of awaited. It keeps waiting while
   /// the queue is paused or unavailable. It needs the right `look`.
   /// **Errors** timeout: the detail says what is left; cancelled; invalid_argument: it was called from a
-  /// handler of this queue, from a thread that runs its coroutine handlers, or from a completion handler.
+  /// handler of this queue, from its consumer's event loop or coroutine thread, or from a completion handler.
   Result<Drained> wait_until_empty(const DrainOptions& options = {}) const;
 
   // Managing.

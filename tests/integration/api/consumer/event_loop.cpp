@@ -13,7 +13,7 @@
 #include <thread>
 
 #include "integration/support/opened.hpp"
-#include "integration/support/warning_log.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/bridge.hpp"
 #include "peerq/peerq.hpp"
@@ -54,7 +54,7 @@ struct LoopProgram {
     return eventually([&] { return jobs.statistics().value().deleted == count; });
   }
 
-  std::shared_ptr<WarningLog> log = std::make_shared<WarningLog>();
+  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
   Node node = Node::open_in_memory({.observer = log}).value();
   Queue jobs = node.declare_queue("jobs", {.retry = {.base = 1h}}).value();
   boost::asio::thread_pool loop{1};
