@@ -18,7 +18,7 @@ class PeerqRecipe(ConanFile):  # type: ignore[misc]
     settings = "os", "arch", "compiler", "build_type"
     exports_sources = ("CMakeLists.txt", "LICENSE", "cmake/*", "include/*", "lib/*", "transports/*",
                        "!cmake/debian/*", "!lib/bindings/python/*")
-    test_package_folder = "tests/packaging/conan"
+    test_package_folder = "tests/release/packaging/conan"
     # A binary fits only this machine's libraries, which its package id does not record.
     build_policy = "missing"
     upload_policy = "skip"

@@ -22,7 +22,7 @@ foreach(variable PEERQ_LMDB_SOURCE PEERQ_RAFT_SOURCE)
   endif()
 endforeach()
 
-# The hashes are those of Debian's upstream archives. tests/platforms/debian_sources.sh names the same
+# The hashes are those of Debian's upstream archives. tests/release/platforms/debian_sources.sh names the same
 # releases.
 set(peerq_LMDB_name LMDB)
 set(peerq_LMDB_release 0.9.31)
@@ -175,7 +175,7 @@ endfunction()
 
 # peerq_write_names(<output> <files>...): writes a header that renames each function and variable that the
 # files declare or define with external linkage. Both libraries start such declarations in column one.
-# tests/platforms/without_libraries.sh checks the resulting symbols.
+# tests/release/platforms/without_libraries.sh checks the resulting symbols.
 function(peerq_write_names output)
   set(names "")
   set(type "[A-Za-z][A-Za-z0-9_ \t*]*[ \t*]")

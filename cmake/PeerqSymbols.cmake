@@ -1,5 +1,5 @@
-# Keeps the symbols of peerq's dependencies apart from those of the application. tests/house/symbols.sh checks
-# the result.
+# Keeps the symbols of peerq's dependencies apart from those of the application.
+# tests/project/house/symbols.sh checks the result.
 
 # peerq_private_boost(<target>): compiles Boost's header-only libraries into the target under other names. The
 # linker keeps one copy of each inline function, so two versions or configurations of Asio with the same names

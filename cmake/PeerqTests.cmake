@@ -71,6 +71,7 @@ endfunction()
 function(peerq_test_support)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/support/*.cpp"
     "${PROJECT_SOURCE_DIR}/tests/harness/*.cpp")
+  list(FILTER sources EXCLUDE REGEX "/tests/harness/preload/")
   peerq_only_sample(sources)
   # Only this source is told the paths of the tree, so that a compiler cache serves all others to every tree.
   set(paths "${PROJECT_SOURCE_DIR}/tests/support/paths.cpp")
@@ -160,11 +161,11 @@ function(peerq_suite_programs name sources libraries)
   set(not_quick_files "${spec}" PARENT_SCOPE)
 endfunction()
 
-# peerq_test_suite(<name> [TIMEOUT seconds] [WAYS ways] [USUAL_WAYS ways] [THREADS expression]
-# [PROGRAM name] [LIBRARIES targets]): the executable peerq_<name>, or PROGRAM, out of tests/<name>. LIBRARIES
-# are those of peerq that only this suite links.
+# peerq_test_suite(<folder> [TIMEOUT seconds] [WAYS ways] [USUAL_WAYS ways] [THREADS expression]
+# [PROGRAM name] [LIBRARIES targets]): the executable peerq_<name>, or PROGRAM, out of tests/<folder>. The
+# suite's name is the last part of that path. LIBRARIES are those of peerq that only this suite links.
 #
-# THREADS: sources in tests/<name> whose threads are the libraries'. The thread sanitizer has only these and
+# THREADS: sources in the folder whose threads are the libraries'. The thread sanitizer has only these and
 # those that start their own.
 #
 # WAYS: the values of PEERQ_TEST_WAY. A test case tagged [ways] is registered for each of them, one tagged
@@ -173,11 +174,12 @@ endfunction()
 # `matrix`.
 # A usual way for only one kind of case is written api:<way> or cluster:<way>.
 # With a sanitizer, cases tagged [heavy] get the label `matrix` too, and are not part of the sample.
-function(peerq_test_suite name)
+function(peerq_test_suite folder)
+  cmake_path(GET folder FILENAME name)
   cmake_parse_arguments(arg "" "TIMEOUT;THREADS;PROGRAM" "WAYS;USUAL_WAYS;LIBRARIES" ${ARGN})
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${name}/*.cpp")
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${folder}/*.cpp")
   if(PEERQ_SANITIZE MATCHES "thread" AND arg_THREADS)
-    peerq_only_with_threads(sources "/tests/${name}/(${arg_THREADS})")
+    peerq_only_with_threads(sources "/tests/${folder}/(${arg_THREADS})")
   endif()
   peerq_only_sample(sources)
   if(NOT sources)

@@ -1,6 +1,6 @@
 # Each <name>.cpp or folder <name>/ becomes the program example_<name>; ./run example NAME runs it.
 # Examples use only the public headers and targets, and fmt for output.
-# It also runs the Python examples, <name>/<name>.py, whose tests are in tests/python.
+# It also runs the Python examples, <name>/<name>.py, whose tests are in tests/interfaces/python.
 include(PeerqTests)
 
 # Skip an example whose library is missing, unless PEERQ_BUILD_ALL_EXAMPLES is on.

@@ -19,8 +19,9 @@
  *          library of peerq. Later versions with this soname add functions, options, fields and error
  *          codes, and change none.
  *
- * Writing a binding: no structure crosses the interface, so a binding is short. tests/c/hello.rb and
- * tests/c/javascript/hello.js are examples for Ruby and Node.js, and lib/bindings/python is a complete one.
+ * Writing a binding: no structure crosses the interface, so a binding is short. tests/interfaces/c/hello.rb
+ * and tests/interfaces/c/javascript/hello.js are examples for Ruby and Node.js, and lib/bindings/python is a
+ * complete one.
  * - An interpreter must run now and then to handle signals. Use the quick calls, such as peerq_send_quick,
  *   with a `wait_ms` of a few milliseconds. Most calls then take one function call and no descriptor, and
  *   Ctrl-C is still handled promptly.

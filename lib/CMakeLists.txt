@@ -1,4 +1,4 @@
-# peerq_core is one library out of os, adapters, node and api.
+# peerq_core is one library out of all folders here except bindings, http and testkit.
 
 file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "")
 file(COPY_FILE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp"
@@ -34,10 +34,13 @@ endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
 
 # The adapters have units of their own, so that the macros of their libraries do not reach the node.
-file(GLOB_RECURSE node CONFIGURE_DEPENDS api/*.cpp node/*.cpp adapters/runtime/*.cpp)
+set(node "")
+foreach(folder adapters/runtime api consumer repair call node remote) # neighbours share a unit
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cpp)
+  list(APPEND node ${sources})
+endforeach()
 file(GLOB_RECURSE storage CONFIGURE_DEPENDS adapters/calendar/*.cpp adapters/storage/*.cpp)
-file(GLOB_RECURSE bridge CONFIGURE_DEPENDS api/bridge/*.cpp) # a program without a bridge does not link it
-list(REMOVE_ITEM node ${bridge})
+file(GLOB_RECURSE bridge CONFIGURE_DEPENDS bridge/*.cpp) # a program without a bridge does not link it
 
 # Compilers start in this order, so the small units come last.
 peerq_add_units(peerq_core node)

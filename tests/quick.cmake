@@ -8,11 +8,11 @@ set(peerq_quick_paths
   "support/(certificates|naive_|net/(fault_proxy|local_peers)|test_peer)"
   "harness/(model/(catalog_|compare|holder|log_|machine|model_|open_|systems)|sim/rig|storage/)"
   "integration/support/"
-  "http/support/"
+  "interfaces/http/support/"
 
   "unit/engine/"
   "unit/adapters/storage/"
-  "model/short_logs"
+  "properties/model/short_logs"
 
   # a few tests of each other part
   "unit/(base|os|port)/"
@@ -27,4 +27,4 @@ set(peerq_quick_paths
   "integration/api/(asio_tokens|batches|consumer/handlers|transact)"
   "integration/bridge/targets"
   "integration/spread/spreading"
-  "http/(dashboard/message_display|monitoring/endpoints|sqs_actions/exchange)_test")
+  "interfaces/http/(dashboard/message_display|monitoring/endpoints|sqs_actions/exchange)_test")

@@ -5,9 +5,9 @@
 set(peerq_sample_paths
   "support/(certificates|net/|paths|raw_socket|sandbox|test_peer)"
   "harness/(crash/process|fuzz/|history/body|shm/|sim/rig|storage/)"
-  "(http|integration)/support/"
+  "(interfaces/http|integration)/support/"
   "unit/(adapters/calendar/times|adapters/runtime/|transports/)"
-  "conformance/transport_"
+  "properties/conformance/transport_"
   "integration/api/(all_shards|asio|async|blocked|closing|ending|requests|stopped_sends)"
   "integration/api/consumer/(basics|coroutines|groups|stop)"
   "integration/(bridge/(lifetime|outages)|cluster/(basics|credentials)|faults/(failover|network))"
@@ -15,7 +15,7 @@ set(peerq_sample_paths
   "integration/api/(drain|in_memory)"
   "integration/process/(exceptions|own_host|thread_cancellation)"
   "integration/transport/(busy_tls_server|hanging_names|server_|shm_|tcp_threads)"
-  "http/(dashboard/|server/(lifetime|tls)|sqs_actions/)")
+  "interfaces/http/(dashboard/|server/(lifetime|tls)|sqs_actions/)")
 
 if(PEERQ_SANITIZE MATCHES "thread") # the other code with threads
   list(APPEND peerq_sample_paths
@@ -26,13 +26,13 @@ if(PEERQ_SANITIZE MATCHES "thread") # the other code with threads
     "integration/spread/(backup|cluster|rights)"
     "integration/storage/(backup\\.|journal_at_close)"
     "integration/transport/(logins|password_admission)"
-    "http/monitoring/")
+    "interfaces/http/monitoring/")
 else() # the code that reads the input of users and other processes, and connections that break
   list(APPEND peerq_sample_paths
     "unit/adapters/wire/"
     "sim/cluster/dead_letter_search"
-    "unit/node/remote/(client|failover|peer_links|server)_test"
+    "unit/remote/(client|failover|peer_links|server)_test"
     "integration/api/(bad_input|call_forms|moved_from|node\\.|redrive|topics|transact)"
     "integration/(cluster/damage|faults/slow_reader|transport/(protocol_versions|tcp|tls\\.))"
-    "http/(server|sqs_protocol)/")
+    "interfaces/http/(server|sqs_protocol)/")
 endif()

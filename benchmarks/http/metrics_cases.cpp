@@ -13,8 +13,8 @@
 #include "benchmarks/http/scraped_node.hpp"
 #include "benchmarks/http/sqs_client.hpp"
 #include "benchmarks/support/load.hpp"
-#include "node/call/meters.hpp"
-#include "node/call/request.hpp"
+#include "call/meters.hpp"
+#include "call/request.hpp"
 
 namespace peerq::bench {
 

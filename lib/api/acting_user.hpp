@@ -2,7 +2,7 @@
 // What a `UserHandle` does to its requests. It is the counterpart of remote/server/requests.hpp; the public
 // API has already validated the arguments.
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/receipt.hpp"
 
 namespace peerq::detail {

@@ -3,7 +3,7 @@
 #include <atomic>
 #include <variant>
 
-#include "node/call/stoppable_wait.hpp"
+#include "call/stoppable_wait.hpp"
 
 namespace peerq::detail {
 namespace {

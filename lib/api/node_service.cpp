@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <utility>
 
-#include "node/call/reorder_buffer.hpp"
-#include "node/call/tasks.hpp"
+#include "call/reorder_buffer.hpp"
+#include "call/tasks.hpp"
 #include "node/routing/parts/sticky_parts.hpp"
 #include "node/routing/shard_monitor.hpp"
 

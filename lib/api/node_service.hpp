@@ -11,8 +11,8 @@
 
 #include "node/placement/balancer.hpp"
 #include "node/placement/replica_keeper.hpp"
-#include "node/remote/peer/peer_links.hpp"
-#include "node/remote/server/server.hpp"
+#include "remote/peer/peer_links.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 

@@ -1,4 +1,4 @@
-#include "api/bridge/attempts.hpp"
+#include "bridge/attempts.hpp"
 
 #include <algorithm>
 #include <array>

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "api/bridge/destination.hpp"
+#include "bridge/destination.hpp"
 #include "peerq/port/digest.hpp"
 
 namespace peerq::detail::bridging {

@@ -1,4 +1,4 @@
-#include "api/bridge/batch_sizer.hpp"
+#include "bridge/batch_sizer.hpp"
 
 #include <algorithm>
 #include <utility>

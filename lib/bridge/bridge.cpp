@@ -4,9 +4,9 @@
 
 #include <string_view>
 
-#include "api/bridge/runner.hpp"
 #include "api/handles.hpp"
 #include "api/open/client_dependencies.hpp"
+#include "bridge/runner.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"

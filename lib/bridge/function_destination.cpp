@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "adapters/runtime/system_clock.hpp"
-#include "api/bridge/destination.hpp"
+#include "bridge/destination.hpp"
 #include "os/exceptions.hpp"
 #include "peerq/port/signals.hpp"
 

@@ -1,4 +1,4 @@
-#include "api/bridge/pump.hpp"
+#include "bridge/pump.hpp"
 
 #include <fmt/format.h>
 

@@ -3,8 +3,8 @@
 
 #include <cstdint>
 
-#include "api/bridge/status_log.hpp"
-#include "api/bridge/transfer.hpp"
+#include "bridge/status_log.hpp"
+#include "bridge/transfer.hpp"
 
 namespace peerq::detail::bridging {
 

@@ -1,4 +1,4 @@
-#include "api/bridge/runner.hpp"
+#include "bridge/runner.hpp"
 
 #include <algorithm>
 #include <new>
@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "adapters/runtime/system_clock.hpp"
-#include "api/consumer/thread_registry.hpp"
 #include "api/monitoring/monitor_calls.hpp"
+#include "consumer/thread_registry.hpp"
 #include "os/exceptions.hpp"
 
 namespace peerq::detail {

@@ -9,13 +9,13 @@
 #include <mutex>
 #include <thread>
 
-#include "api/bridge/destination.hpp"
-#include "api/bridge/mailbox.hpp"
-#include "api/bridge/pump.hpp"
-#include "api/bridge/report_schedule.hpp"
-#include "api/bridge/status_board.hpp"
-#include "api/bridge/status_log.hpp"
 #include "api/node_state.hpp"
+#include "bridge/destination.hpp"
+#include "bridge/mailbox.hpp"
+#include "bridge/pump.hpp"
+#include "bridge/report_schedule.hpp"
+#include "bridge/status_board.hpp"
+#include "bridge/status_log.hpp"
 
 namespace peerq::detail {
 

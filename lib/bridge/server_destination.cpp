@@ -9,14 +9,14 @@
 #include <utility>
 
 #include "adapters/runtime/system_clock.hpp"
-#include "api/bridge/batch_sizer.hpp"
-#include "api/bridge/destination.hpp"
-#include "api/bridge/status_board.hpp"
-#include "api/bridge/target.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/queue/outgoing.hpp"
-#include "node/call/guard/exception_guard.hpp"
-#include "node/remote/client/client.hpp"
+#include "bridge/batch_sizer.hpp"
+#include "bridge/destination.hpp"
+#include "bridge/status_board.hpp"
+#include "bridge/target.hpp"
+#include "call/guard/exception_guard.hpp"
+#include "remote/client/client.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

@@ -1,4 +1,4 @@
-#include "api/bridge/source.hpp"
+#include "bridge/source.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -10,7 +10,7 @@
 
 #include "adapters/runtime/system_clock.hpp"
 #include "api/calls.hpp"
-#include "api/consumer/settlement.hpp"
+#include "consumer/settlement.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

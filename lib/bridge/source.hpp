@@ -6,8 +6,8 @@
 #include <stop_token>
 #include <vector>
 
-#include "api/bridge/batch_sizer.hpp"
-#include "api/consumer/leases.hpp"
+#include "bridge/batch_sizer.hpp"
+#include "consumer/leases.hpp"
 
 namespace peerq::detail::bridging {
 

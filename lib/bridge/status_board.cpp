@@ -1,4 +1,4 @@
-#include "api/bridge/status_board.hpp"
+#include "bridge/status_board.hpp"
 
 #include <algorithm>
 #include <chrono>

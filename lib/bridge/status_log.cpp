@@ -1,4 +1,4 @@
-#include "api/bridge/status_log.hpp"
+#include "bridge/status_log.hpp"
 
 #include <fmt/format.h>
 

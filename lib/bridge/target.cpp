@@ -1,4 +1,4 @@
-#include "api/bridge/target.hpp"
+#include "bridge/target.hpp"
 
 #include <fmt/format.h>
 

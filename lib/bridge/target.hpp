@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "api/bridge/destination.hpp"
+#include "bridge/destination.hpp"
 #include "peerq/engine/commands/topic_role.hpp"
 #include "peerq/topic.hpp"
 

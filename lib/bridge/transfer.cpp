@@ -1,4 +1,4 @@
-#include "api/bridge/transfer.hpp"
+#include "bridge/transfer.hpp"
 
 #include <algorithm>
 #include <cstddef>

@@ -15,12 +15,12 @@
 #include <stop_token>
 #include <vector>
 
-#include "api/bridge/attempts.hpp"
-#include "api/bridge/batch_sizer.hpp"
-#include "api/bridge/destination.hpp"
-#include "api/bridge/mailbox.hpp"
-#include "api/bridge/source.hpp"
-#include "api/bridge/status_board.hpp"
+#include "bridge/attempts.hpp"
+#include "bridge/batch_sizer.hpp"
+#include "bridge/destination.hpp"
+#include "bridge/mailbox.hpp"
+#include "bridge/source.hpp"
+#include "bridge/status_board.hpp"
 
 namespace peerq::detail::bridging {
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "peerq/base/unique_function.hpp"
 
 namespace peerq::node {

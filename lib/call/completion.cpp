@@ -1,14 +1,14 @@
-#include "node/call/completion.hpp"
+#include "call/completion.hpp"
 
 #include <algorithm>
 #include <cstdint>
 #include <exception>
 #include <utility>
 
-#include "node/call/batches.hpp"
-#include "node/call/guard/exception_guard.hpp"
-#include "node/call/meters.hpp"
-#include "node/call/request_pool.hpp"
+#include "call/batches.hpp"
+#include "call/guard/exception_guard.hpp"
+#include "call/meters.hpp"
+#include "call/request_pool.hpp"
 #include "os/sanitizer.hpp"
 
 namespace peerq::node {

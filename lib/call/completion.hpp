@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "node/call/inline.hpp"
-#include "node/call/request.hpp"
+#include "call/inline.hpp"
+#include "call/request.hpp"
 #include "peerq/port/executor.hpp"
 
 namespace peerq::node {

@@ -5,7 +5,7 @@
 #include <array>
 #include <string_view>
 
-#include "node/call/service.hpp"
+#include "call/service.hpp"
 
 namespace peerq::node {
 

@@ -2,7 +2,7 @@
 // If this peer cannot serve a request, a `Forwarder` sends the request to a peer that can. The interface is
 // implemented in lib/node/routing.
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/node_budgets.hpp"
+#include "call/node_budgets.hpp"
 #include "peerq/base/ids.hpp"
 
 namespace peerq::node {

@@ -1,8 +1,8 @@
-#include "node/call/meters.hpp"
+#include "call/meters.hpp"
 
 #include <algorithm>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 namespace {

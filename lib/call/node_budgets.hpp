@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "node/call/snapshot_limits.hpp"
+#include "call/snapshot_limits.hpp"
 
 namespace peerq::node {
 

@@ -30,7 +30,7 @@
 #include <variant>
 #include <vector>
 
-#include "node/call/query_traits.hpp"
+#include "call/query_traits.hpp"
 #include "peerq/engine/commands/query.hpp"
 #include "peerq/port/protocol.hpp"
 

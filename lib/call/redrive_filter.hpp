@@ -1,7 +1,7 @@
 #pragma once
 // Predicts which messages a redrive would move, by listing the messages and applying the redrive's filters.
 
-#include "node/call/queries.hpp"
+#include "call/queries.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/query.hpp"
 

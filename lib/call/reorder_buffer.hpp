@@ -9,9 +9,9 @@
 #include <map>
 #include <vector>
 
-#include "node/call/gauge.hpp"
-#include "node/call/request.hpp"
-#include "node/call/retries.hpp"
+#include "call/gauge.hpp"
+#include "call/request.hpp"
+#include "call/retries.hpp"
 
 namespace peerq::node {
 

@@ -1,9 +1,9 @@
-#include "node/call/replies.hpp"
+#include "call/replies.hpp"
 
 #include <array>
 #include <string_view>
 
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/wording.hpp"
 

@@ -1,4 +1,4 @@
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 
 #include <fmt/format.h>
 #include <charconv>

@@ -1,4 +1,4 @@
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 #include <algorithm>
 #include <optional>

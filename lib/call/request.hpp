@@ -1,7 +1,7 @@
 #pragma once
 // This folder defines the requests that callers make of a node, and delivers the results to those callers. It
 // is the lowest layer of lib/node, and also holds the small helpers that several higher layers share. The
-// public API (lib/api) and the server (lib/node/remote) create requests and submit them to a `Service`
+// public API (lib/api) and the server (lib/remote) create requests and submit them to a `Service`
 // (service.hpp). The router and the shards process them, and `complete` (completion.hpp) wakes the caller or
 // runs its handler. The folder has no thread of its own: its code runs on the thread or strand that currently
 // has the request, except that `complete` never runs on a strand.
@@ -22,8 +22,8 @@
 #include <variant>
 #include <vector>
 
-#include "node/call/queries.hpp"
-#include "node/call/request_base.hpp"
+#include "call/queries.hpp"
+#include "call/request_base.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/port/digest.hpp"
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/coalescing.hpp"
+#include "call/coalescing.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
 #include "peerq/port/protocol.hpp"
 

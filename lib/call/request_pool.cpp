@@ -1,8 +1,8 @@
-#include "node/call/request_pool.hpp"
+#include "call/request_pool.hpp"
 
 #include <utility>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "os/prefetch.hpp"
 #include "os/sanitizer.hpp"
 

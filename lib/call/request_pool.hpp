@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 

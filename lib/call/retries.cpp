@@ -1,9 +1,9 @@
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 
 #include <algorithm>
 #include <string>
 
-#include "node/call/reorder_buffer.hpp"
+#include "call/reorder_buffer.hpp"
 
 namespace peerq::node {
 

@@ -2,7 +2,7 @@
 // The rules for retrying a call whose answer was lost. Such a call is retried by a client, or by a peer that
 // forwarded the call and has since become the leader.
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 

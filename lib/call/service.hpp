@@ -1,6 +1,6 @@
 #pragma once
 // The interface to which the public API submits its requests. It is implemented by the node in this process,
-// and by the client of a remote server (lib/node/remote).
+// and by the client of a remote server (lib/remote).
 
 #include <atomic>
 #include <cstdint>
@@ -8,8 +8,8 @@
 #include <optional>
 #include <span>
 
-#include "node/call/request.hpp"
-#include "node/call/user_watchers.hpp"
+#include "call/request.hpp"
+#include "call/user_watchers.hpp"
 #include "peerq/port/calendar.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/codec.hpp"

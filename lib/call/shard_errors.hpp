@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 

@@ -4,7 +4,7 @@
 
 #include <string_view>
 
-#include "node/call/retry_ids.hpp"
+#include "call/retry_ids.hpp"
 #include "peerq/engine/commands/command.hpp"
 
 namespace peerq::node {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "node/call/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 
 namespace peerq::node {
 

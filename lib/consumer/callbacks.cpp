@@ -1,4 +1,4 @@
-#include "api/consumer/callbacks.hpp"
+#include "consumer/callbacks.hpp"
 
 #include <algorithm>
 #include <array>
@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "api/consumer/thread_registry.hpp"
-#include "node/call/completion.hpp"
+#include "call/completion.hpp"
+#include "consumer/thread_registry.hpp"
 #include "peerq/port/signals.hpp"
 
 namespace peerq::detail {

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
+#include "consumer/state.hpp"
 #include "os/cancellation.hpp"
 
 namespace peerq {

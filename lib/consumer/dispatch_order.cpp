@@ -1,4 +1,4 @@
-#include "api/consumer/dispatch_order.hpp"
+#include "consumer/dispatch_order.hpp"
 
 #include <algorithm>
 #include <iterator>

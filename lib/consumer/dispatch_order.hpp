@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "api/consumer/receive_window.hpp"
 #include "api/node_state.hpp"
+#include "consumer/receive_window.hpp"
 
 namespace peerq::detail {
 

@@ -1,11 +1,11 @@
-#include "api/consumer/errors.hpp"
+#include "consumer/errors.hpp"
 
 #include <fmt/format.h>
 
 #include <exception>
 #include <utility>
 
-#include "api/consumer/settlement.hpp"
+#include "consumer/settlement.hpp"
 
 namespace peerq::detail {
 

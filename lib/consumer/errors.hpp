@@ -13,7 +13,7 @@
 #include <string_view>
 #include <thread>
 
-#include "api/consumer/callbacks.hpp"
+#include "consumer/callbacks.hpp"
 #include "peerq/port/signals.hpp"
 
 namespace peerq::detail {

@@ -1,4 +1,4 @@
-#include "api/consumer/failed_jobs.hpp"
+#include "consumer/failed_jobs.hpp"
 
 #include <fmt/format.h>
 
@@ -13,13 +13,13 @@
 #include <string_view>
 #include <utility>
 
-#include "api/consumer/crashing_jobs.hpp"
-#include "api/consumer/settlement.hpp"
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/given_up.hpp"
 #include "api/queue/settle.hpp"
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
+#include "consumer/crashing_jobs.hpp"
+#include "consumer/settlement.hpp"
 #include "node/shard/retry_backoff.hpp"
 #include "os/process_id.hpp"
 #include "peerq/consumer.hpp"

@@ -1,9 +1,9 @@
-#include "api/consumer/intake.hpp"
+#include "consumer/intake.hpp"
 
 #include <algorithm>
 #include <new>
 
-#include "api/consumer/crashing_jobs.hpp"
+#include "consumer/crashing_jobs.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::detail {

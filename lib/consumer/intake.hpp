@@ -13,8 +13,8 @@
 #include <span>
 #include <stop_token>
 
-#include "api/consumer/dispatch_order.hpp"
-#include "api/consumer/receive_window.hpp"
+#include "consumer/dispatch_order.hpp"
+#include "consumer/receive_window.hpp"
 #include "peerq/port/clock.hpp"
 
 namespace peerq::detail {

@@ -1,10 +1,10 @@
-#include "api/consumer/leases.hpp"
+#include "consumer/leases.hpp"
 
 #include <map>
 #include <utility>
 #include <vector>
 
-#include "api/consumer/settlement.hpp"
+#include "consumer/settlement.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::detail {

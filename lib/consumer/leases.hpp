@@ -9,7 +9,7 @@
 #include <memory>
 #include <mutex>
 
-#include "api/consumer/dispatch_order.hpp"
+#include "consumer/dispatch_order.hpp"
 
 namespace peerq::detail {
 

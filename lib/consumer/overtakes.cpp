@@ -1,4 +1,4 @@
-#include "api/consumer/overtakes.hpp"
+#include "consumer/overtakes.hpp"
 
 #include <algorithm>
 

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::detail {
 

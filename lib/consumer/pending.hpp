@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "api/consumer/pipeline.hpp"
+#include "consumer/pipeline.hpp"
 
 namespace peerq::detail {
 

@@ -1,4 +1,4 @@
-#include "api/consumer/pipeline.hpp"
+#include "consumer/pipeline.hpp"
 
 #include <fmt/format.h>
 
@@ -7,13 +7,13 @@
 #include <unordered_set>
 #include <utility>
 
-#include "api/consumer/crashing_jobs.hpp"
-#include "api/consumer/failed_jobs.hpp"
-#include "api/consumer/pending.hpp"
 #include "api/queue/drain.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/settle.hpp"
-#include "node/call/batches.hpp"
+#include "call/batches.hpp"
+#include "consumer/crashing_jobs.hpp"
+#include "consumer/failed_jobs.hpp"
+#include "consumer/pending.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::detail {

@@ -21,13 +21,13 @@
 #include <utility>
 #include <vector>
 
-#include "api/consumer/dispatch_order.hpp"
-#include "api/consumer/errors.hpp"
-#include "api/consumer/intake.hpp"
-#include "api/consumer/leases.hpp"
-#include "api/consumer/settlement.hpp"
-#include "api/consumer/threads.hpp"
-#include "api/consumer/window_hold.hpp"
+#include "consumer/dispatch_order.hpp"
+#include "consumer/errors.hpp"
+#include "consumer/intake.hpp"
+#include "consumer/leases.hpp"
+#include "consumer/settlement.hpp"
+#include "consumer/threads.hpp"
+#include "consumer/window_hold.hpp"
 #include "peerq/port/signals.hpp"
 
 namespace peerq::detail {

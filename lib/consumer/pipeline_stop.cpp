@@ -6,7 +6,7 @@
 #include <iterator>
 #include <utility>
 
-#include "api/consumer/pipeline.hpp"
+#include "consumer/pipeline.hpp"
 
 namespace peerq::detail {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "api/consumer/pending.hpp"
-#include "api/consumer/pipeline.hpp"
+#include "consumer/pending.hpp"
+#include "consumer/pipeline.hpp"
 
 namespace peerq::detail {
 

@@ -1,6 +1,6 @@
-#include "api/consumer/receive_window.hpp"
+#include "consumer/receive_window.hpp"
 
-#include "api/consumer/crashing_jobs.hpp"
+#include "consumer/crashing_jobs.hpp"
 
 namespace peerq::detail {
 

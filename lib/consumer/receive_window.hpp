@@ -13,8 +13,8 @@
 #include <optional>
 #include <span>
 
-#include "api/consumer/overtakes.hpp"
 #include "api/node_state.hpp"
+#include "consumer/overtakes.hpp"
 
 namespace peerq::detail {
 

@@ -1,4 +1,4 @@
-#include "api/consumer/settlement.hpp"
+#include "consumer/settlement.hpp"
 
 #include <algorithm>
 #include <exception>
@@ -7,9 +7,9 @@
 #include <system_error>
 #include <utility>
 
-#include "api/consumer/failed_jobs.hpp"
-#include "api/consumer/leases.hpp"
 #include "api/queue/settle.hpp"
+#include "consumer/failed_jobs.hpp"
+#include "consumer/leases.hpp"
 
 namespace peerq::detail {
 

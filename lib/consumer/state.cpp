@@ -1,15 +1,15 @@
-#include "api/consumer/state.hpp"
+#include "consumer/state.hpp"
 
 #include <algorithm>
 #include <new>
 #include <utility>
 
 #include "api/arguments.hpp"
-#include "api/consumer/settlement.hpp"
 #include "api/deadline.hpp"
 #include "api/queue/drain.hpp"
-#include "node/call/completion.hpp"
-#include "node/call/guard/exception_guard.hpp"
+#include "call/completion.hpp"
+#include "call/guard/exception_guard.hpp"
+#include "consumer/settlement.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "api/consumer/pipeline.hpp"
+#include "consumer/pipeline.hpp"
 
 namespace peerq::detail {
 

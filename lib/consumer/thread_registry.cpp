@@ -1,4 +1,4 @@
-#include "api/consumer/thread_registry.hpp"
+#include "consumer/thread_registry.hpp"
 
 #include <pthread.h>
 

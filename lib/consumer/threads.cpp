@@ -1,4 +1,4 @@
-#include "api/consumer/threads.hpp"
+#include "consumer/threads.hpp"
 
 #include <fmt/format.h>
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
 
 namespace peerq::detail {
 

@@ -1,10 +1,10 @@
-#include "node/remote/dial_handler.hpp"
+#include "remote/dial_handler.hpp"
 
 #include <string>
 #include <utility>
 #include <variant>
 
-#include "node/remote/forwarding.hpp"
+#include "remote/forwarding.hpp"
 
 namespace peerq::remote {
 

@@ -12,9 +12,9 @@
 #include <memory>
 #include <span>
 
-#include "node/remote/login.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"
+#include "remote/login.hpp"
 
 namespace peerq::remote {
 

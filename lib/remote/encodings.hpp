@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::remote {
 

@@ -1,6 +1,6 @@
 // The layouts must not change, because released peers and clients depend on them.
 
-#include "node/remote/query_codec.hpp"
+#include "remote/query_codec.hpp"
 
 #include <algorithm>
 #include <array>

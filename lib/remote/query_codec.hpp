@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
 
 namespace peerq::remote {

@@ -1,4 +1,4 @@
-#include "node/remote/releases.hpp"
+#include "remote/releases.hpp"
 
 #include <map>
 #include <utility>

@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
 
 namespace peerq::remote {

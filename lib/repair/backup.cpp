@@ -12,15 +12,15 @@
 
 #include "adapters/storage/backup/directory_copier.hpp"
 #include "adapters/storage/shards/replica_directories.hpp"
-#include "api/admin/leader_stores.hpp"
-#include "api/admin/progress.hpp"
-#include "api/admin/stored_shards.hpp"
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
+#include "repair/leader_stores.hpp"
+#include "repair/progress.hpp"
+#include "repair/stored_shards.hpp"
 
 namespace peerq {
 

@@ -8,7 +8,6 @@
 #include "adapters/storage/bootstrap_id.hpp"
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/shards/inspect_replicas.hpp"
-#include "api/admin/progress.hpp"
 #include "api/node_state.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
@@ -17,6 +16,7 @@
 #include "peerq/base/queue_counters.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
+#include "repair/progress.hpp"
 
 namespace peerq {
 

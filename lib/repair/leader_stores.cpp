@@ -1,4 +1,4 @@
-#include "api/admin/leader_stores.hpp"
+#include "repair/leader_stores.hpp"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "api/deadline.hpp"
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 #include "node/cluster/shard_recovery.hpp"
 
 namespace peerq::detail {

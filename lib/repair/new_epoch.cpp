@@ -1,4 +1,4 @@
-#include "api/admin/new_epoch.hpp"
+#include "repair/new_epoch.hpp"
 
 #include <algorithm>
 #include <utility>

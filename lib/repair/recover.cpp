@@ -10,14 +10,14 @@
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/origin_file.hpp"
-#include "api/admin/new_epoch.hpp"
-#include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/encoding.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/catalog/members.hpp"
+#include "repair/new_epoch.hpp"
+#include "repair/stored_shards.hpp"
 
 namespace peerq {
 

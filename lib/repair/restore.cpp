@@ -14,14 +14,14 @@
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/salvage/salvage_directory.hpp"
 #include "adapters/wire/codec.hpp"
-#include "api/admin/new_epoch.hpp"
-#include "api/admin/progress.hpp"
-#include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/base/encoding.hpp"
 #include "peerq/base/input.hpp"
+#include "repair/new_epoch.hpp"
+#include "repair/progress.hpp"
+#include "repair/stored_shards.hpp"
 
 namespace peerq {
 

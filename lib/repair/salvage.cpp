@@ -18,7 +18,6 @@
 #include "adapters/storage/upgrade_file.hpp"
 #include "adapters/wire/codec.hpp"
 #include "adapters/wire/message.hpp"
-#include "api/admin/progress.hpp"
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "node/shard/time/clock_keeper.hpp"
@@ -27,6 +26,7 @@
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/import.hpp"
 #include "peerq/node.hpp"
+#include "repair/progress.hpp"
 
 namespace peerq {
 

@@ -1,4 +1,4 @@
-#include "api/admin/stored_shards.hpp"
+#include "repair/stored_shards.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -16,9 +16,9 @@
 #include "adapters/storage/shards/replica_directories.hpp"
 #include "adapters/storage/shards/stored_catalog.hpp"
 #include "adapters/wire/codec.hpp"
-#include "api/admin/new_epoch.hpp"
 #include "node/cluster/replica_manager.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
+#include "repair/new_epoch.hpp"
 
 namespace peerq::detail {
 

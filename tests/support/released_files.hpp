@@ -1,5 +1,5 @@
 #pragma once
-// The data directories that the first release wrote (tests/compatibility).
+// The data directories that the first release wrote (tests/release/compatibility).
 
 #include <cstdlib>
 #include <stdexcept>
@@ -12,8 +12,8 @@ namespace peerq::test {
 /// Unpacks an archive into the folder `to`. "node" has the directory `node` in format 3, and "cluster" has
 /// `peer1` and `peer2` in format 3 and `peer3` in format 4.
 inline void unpack_first_release(const std::string& archive, const std::string& to) {
-  const std::string command = "tar --no-same-owner -xzf '" + source_dir() + "tests/compatibility/golden/" +
-                              archive + ".tar.gz' -C '" + to + "'";
+  const std::string command = "tar --no-same-owner -xzf '" + source_dir() +
+                              "tests/release/compatibility/golden/" + archive + ".tar.gz' -C '" + to + "'";
   // NOLINTNEXTLINE(cert-env33-c,concurrency-mt-unsafe)
   if (std::system(command.c_str()) != 0) throw std::runtime_error("failed: " + command);
 }

@@ -7,7 +7,7 @@
 #include "adapters/wire/protocol.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
-#include "node/remote/transport_for.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::test {
 

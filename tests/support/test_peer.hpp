@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/peer/peer_links.hpp"
-#include "node/remote/server/server.hpp"
 #include "peerq/node.hpp"
+#include "remote/peer/peer_links.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::test {
 

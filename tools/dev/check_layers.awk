@@ -15,7 +15,8 @@ function layer_of(path) {
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
   if (path ~ /^(include\/peerq\/http\.hpp$|lib\/http\/)/) return 6
   if (path ~ /^(include\/peerq\.h$|lib\/bindings\/)/) return 6
-  if (path ~ /^include\/peerq\/(detail\/)?[^\/]*$/ || path ~ /^lib\/api\//) return 5
+  if (path ~ /^include\/peerq\/(detail\/)?[^\/]*$/) return 5
+  if (path ~ /^lib\/(api|bridge|consumer|repair)\//) return 5
   if (path ~ /^(tools|examples|benchmarks|tests)\//) return 6
   return -1
 }
@@ -72,11 +73,21 @@ function own_include(target, source_layer, target_layer) {
     finding("the node sees ports only, not the adapter " target)
   if (source_layer == 4 && target_layer == 4 && !may_use(folder(FILENAME), folder(target)))
     finding(folder(FILENAME) " must not depend on " target)
+  if (source_layer == 5 && target_layer == 5 && !api_may_use(folder(FILENAME), target))
+    finding(folder(FILENAME) " must not depend on " target)
+}
+
+# Within layer 5, nothing depends on the bridge, and only a new replica's first entries come from repair.
+function api_may_use(source, target) {
+  if (folder(target) == source) return 1
+  if (folder(target) == "lib/consumer") return source != "lib/repair"
+  if (folder(target) == "lib/repair") return source == "lib/api" && target == "lib/repair/new_epoch.hpp"
+  return folder(target) != "lib/bridge"
 }
 
 # Within layer 4, a folder uses only those before it, and the client and server use only requests.
 function may_use(source, target) {
-  if (source == "lib/node/remote") return target == source || target == "lib/node/call"
+  if (source == "lib/remote") return target == source || target == "lib/call"
   return rank[target] <= rank[source]
 }
 
@@ -124,8 +135,9 @@ function foreign_include(name) {
 }
 
 BEGIN {
-  count = split("call scheduler shard cluster catalog loop remote routing placement", names, " ")
-  for (i = 1; i <= count; ++i) rank["lib/node/" names[i]] = i
+  count = split("call node/scheduler node/shard node/cluster node/catalog node/loop " \
+                "remote node/routing node/placement", names, " ")
+  for (i = 1; i <= count; ++i) rank["lib/" names[i]] = i
   impure = "^(thread|mutex|shared_mutex|condition_variable|future|atomic|stop_token|" \
            "semaphore|latch|barrier|random|" \
            "iostream|fstream|cstdio|filesystem|ctime|locale|clocale|unordered_map|unordered_set|cmath)$"

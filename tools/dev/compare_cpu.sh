@@ -15,7 +15,7 @@ released=$builds/released/fba3c0e
 mkdir -p "$released/examples"
 cp -p "$root/benchmarks/programs/message_cost.cpp" "$released/examples"
 logged "$released.log" flock "$released.lock" \
-  "$root/tests/compatibility/build_release.sh" fba3c0e "$released"
+  "$root/tests/release/compatibility/build_release.sh" fba3c0e "$released"
 logged "$released.log" flock "$released.lock" cmake --build "$released/build/release" -t example_message_cost
 
 work=$(mktemp -d -p "${PEERQ_BENCH_DIR:-$builds}")

@@ -12,7 +12,7 @@ configure_bundled() (
   pinned=$(cd "$builds" && pwd)/pinned_sources
   if [ -z "${PEERQ_LMDB_SOURCE:-}" ] || [ -z "${PEERQ_RAFT_SOURCE:-}" ]; then
     if [ -n "$(apt-get indextargets 'Origin: Debian' 'Label: Debian')" ]; then
-      logged "$pinned.log" flock "$pinned.lock" "$root/tests/platforms/debian_sources.sh" "$pinned"
+      logged "$pinned.log" flock "$pinned.lock" "$root/tests/release/platforms/debian_sources.sh" "$pinned"
       export PEERQ_LMDB_SOURCE="${PEERQ_LMDB_SOURCE:-$pinned/lmdb.tar.gz}"
       export PEERQ_RAFT_SOURCE="${PEERQ_RAFT_SOURCE:-$pinned/raft.tar.gz}"
     fi

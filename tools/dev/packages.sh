@@ -280,8 +280,8 @@ unpack_postgresql() {
   PATH=$(cd "$builds" && pwd)/postgresql/bin:$PATH
 }
 
-# Unpacks prometheus and promtool for tests/clients into $builds/prometheus, once. Their package is not
-# installed, because it would add a user and start a service.
+# Unpacks prometheus and promtool for tests/interfaces/clients into $builds/prometheus, once. Their package is
+# not installed, because it would add a user and start a service.
 unpack_prometheus() {
   command -v apt-get >/dev/null || return 0 # not Debian: the test looks on the path
   mkdir -p "$builds"

@@ -1,10 +1,10 @@
 #!/bin/sh
 # Tries every planted bug: each must be found by each of its detectors, as a violation that it counts in its
-# last line, and the detector must pass without it (tests/soak/planted.txt).
+# last line, and the detector must pass without it (tests/properties/soak/planted.txt).
 # Usage: planted.sh ROOT BIN_DIR PLANT...; ends "planted: FOUND of ALL", finds and lines of the table, exit
 # status 0 if that is all of them.
 set -u
-table=$1/tests/soak/planted.txt
+table=$1/tests/properties/soak/planted.txt
 bin_dir=$2
 shift 2
 work=$(mktemp -d)
@@ -35,7 +35,7 @@ is_sound() {
 # Tries one detector on one bug, and says what came of it.
 judge() {
   if [ -z "$2" ]; then
-    echo "no detector in tests/soak/planted.txt"
+    echo "no detector in tests/properties/soak/planted.txt"
   elif ! is_sound "$2"; then
     echo "its detector fails without the bug: $2"
   else

@@ -193,10 +193,11 @@ remove_bare_root() { rm -rf --one-file-system "$bare_root"; }
 # make_bare_root SUITE [PACKAGE]: a failed step leaves the root for inspection, until the next is made.
 make_bare_root() {
   remove_bare_root
-  tests/platforms/bare_root.sh make "$bare_root" "$1" "$(debian_archive)" ${2:-}
+  tests/release/platforms/bare_root.sh make "$bare_root" "$1" "$(debian_archive)" ${2:-}
 }
 
-# with_packages [--only KIND]: makes the packages in $made, where tests/platforms/image.sh also takes them.
+# with_packages [--only KIND]: makes the packages in $made, where tests/release/platforms/image.sh also takes
+# them.
 with_packages() {
   made=$builds/checked_packages
   rm -rf "$made"
@@ -209,7 +210,7 @@ try_archive() {
   counts=
   for suite in "$@"; do
     make_bare_root "$suite"
-    bash -o pipefail -c 'tests/packaging/archive_root.sh "$1" "$2" | tee "$1/archive.log"' - \
+    bash -o pipefail -c 'tests/release/packaging/archive_root.sh "$1" "$2" | tee "$1/archive.log"' - \
       "$bare_root" "$made"/peerq-*-linux-*.tar.gz
     counts="${counts:+$counts, }$suite $(sed -n 's/^archive: //p' "$bare_root/archive.log" | grep .)"
   done
@@ -220,16 +221,16 @@ try_archive() {
 # The wheel goes into a virtual environment, and the Debian packages into a bare root.
 try_packages() {
   wheel=$(ls "$made"/*.whl)
-  PEERQ_TEST_WHEEL=$wheel /usr/bin/python3 -B tests/python/test_install.py Wheel
+  PEERQ_TEST_WHEEL=$wheel /usr/bin/python3 -B tests/interfaces/python/test_install.py Wheel
   make_bare_root "$(codename)"
-  tests/packaging/debian_root.sh "$bare_root" "$made"
+  tests/release/packaging/debian_root.sh "$bare_root" "$made"
   remove_bare_root
   echo "packages: images $tests wheels 1 debian_packages $(ls "$made"/*.deb | wc -l)"
 }
 
 # run_in_bare_root COMMAND [OPTION]: ./run in the root's clone. Its output is also in $bare_root/COMMAND.log.
 run_in_bare_root() {
-  PEERQ_ROOT_CCACHE=$(ccache --get-config cache_dir) tests/platforms/bare_root.sh run "$bare_root" \
+  PEERQ_ROOT_CCACHE=$(ccache --get-config cache_dir) tests/release/platforms/bare_root.sh run "$bare_root" \
     bash -o pipefail -c "cd /peerq && ./run $* 2>&1 | tee /$1.log"
 }
 
@@ -238,7 +239,8 @@ run_in_bare_root() {
 readme_in_bare_root() {
   make_bare_root "$1" git
   in_git bundle create --quiet "$bare_root/peerq.bundle" HEAD
-  tests/platforms/bare_root.sh run "$bare_root" git -c advice.detachedHead=false clone -q /peerq.bundle /peerq
+  tests/release/platforms/bare_root.sh run "$bare_root" git -c advice.detachedHead=false clone -q \
+    /peerq.bundle /peerq
   run_in_bare_root demo
   tail -n 1 "$bare_root/demo.log" | grep -x 'lost 0'
   run_in_bare_root test

@@ -1,6 +1,6 @@
-# ./run soak; sourced by run. Programs and how much of each is done: tests/soak/programs.txt.
+# ./run soak; sourced by run. Programs and how much of each is done: tests/properties/soak/programs.txt.
 
-soak_table=$root/tests/soak/programs.txt
+soak_table=$root/tests/properties/soak/programs.txt
 # The upgrade soak mixes this version with the last of these releases, and checks that it refuses the other.
 released_commits="9579db96 31c220f4"
 # These run on simulated time, so the machine's load cannot change their results.
@@ -35,7 +35,7 @@ build_all_versions() {
   for commit in $released_commits; do
     echo "run: building the released commit $commit" >&2
     logged "$PEERQ_RELEASED/$commit.log" flock "$PEERQ_RELEASED/$commit.lock" \
-      "$root/tests/compatibility/build_release.sh" $commit "$PEERQ_RELEASED/$commit"
+      "$root/tests/release/compatibility/build_release.sh" $commit "$PEERQ_RELEASED/$commit"
   done
 }
 

@@ -4,7 +4,7 @@
 steps_min=1000000
 # The tests that count instructions and system calls. They measure what is shipped, so only the release tree
 # has them.
-cost_tests=release/tests/cost
+cost_tests=release/tests/properties/cost
 with_rights=with_mounts
 
 # join_trees DIRECTORY TREE...: makes DIRECTORY a ctest directory with the tests of these presets, or of

@@ -6,7 +6,7 @@
 //
 // The details of `QueueEngine` replies must not be built from these: a session stores them, so their bytes
 // are replicated state and cannot change between versions. The node rewords them
-// (lib/node/call/replies.cpp).
+// (lib/call/replies.cpp).
 #include "peerq/base/header_begin.ipp"
 
 #include <array>

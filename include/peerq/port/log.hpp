@@ -1,6 +1,6 @@
 #pragma once
 // The durable log of all shards except the in-memory one. Implementations: LMDB (lib/adapters/storage), and
-// the test kit's, which loses and tears writes that were not synced. Both pass tests/conformance.
+// the test kit's, which loses and tears writes that were not synced. Both pass tests/properties/conformance.
 //
 // The port is a blocking group commit; the node's log writer makes it asynchronous
 // (docs/contributing/rationale.md).

@@ -53,8 +53,8 @@ struct LeaseProof {
   std::uint64_t seal = 0;
 };
 
-/// The number of a query on the wire. The queries are declared in lib/node/call/queries.hpp, and
-/// lib/node/remote/query_codec.cpp says which fields of `Ask` and `Answer` each one uses.
+/// The number of a query on the wire. The queries are declared in lib/call/queries.hpp, and
+/// lib/remote/query_codec.cpp says which fields of `Ask` and `Answer` each one uses.
 enum class Question : std::uint8_t {
   find_queue,
   list_queues,

@@ -7,7 +7,7 @@
 
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/detail/cluster_details.hpp"
 #include "peerq/node.hpp"

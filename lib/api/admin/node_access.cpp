@@ -11,9 +11,9 @@
 #include "adapters/security/credentials.hpp"
 #include "api/acting_user.hpp"
 #include "api/node_state.hpp"
-#include "node/call/tasks.hpp"
-#include "node/remote/server/certificate_watch.hpp"
+#include "call/tasks.hpp"
 #include "os/cancellation.hpp"
+#include "remote/server/certificate_watch.hpp"
 
 namespace peerq {
 

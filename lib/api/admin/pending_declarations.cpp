@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "api/calls.hpp"
-#include "node/call/retries.hpp"
-#include "node/call/tasks.hpp"
+#include "call/retries.hpp"
+#include "call/tasks.hpp"
 #include "os/cancellation.hpp"
 
 namespace peerq::detail {

@@ -8,8 +8,8 @@
 #include "api/deadline.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/waiting.hpp"
-#include "node/call/retries.hpp"
-#include "node/call/stoppable_wait.hpp"
+#include "call/retries.hpp"
+#include "call/stoppable_wait.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/engine/commands/validate.hpp"
 

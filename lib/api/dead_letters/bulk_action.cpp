@@ -13,7 +13,7 @@
 
 #include "api/calls.hpp"
 #include "api/dead_letters/scan.hpp"
-#include "node/call/only_parked.hpp"
+#include "call/only_parked.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/dead_letter_search.hpp"
 

@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/meters.hpp"
-#include "node/call/only_parked.hpp"
-#include "node/call/reply_queues.hpp"
+#include "call/meters.hpp"
+#include "call/only_parked.hpp"
+#include "call/reply_queues.hpp"
 #include "os/escapes.hpp"
 #include "peerq/detail/parameters.hpp"
 

@@ -9,7 +9,7 @@
 
 #include "api/monitoring/bridge_reports.hpp"
 #include "api/monitoring/queue_survey.hpp"
-#include "node/call/peer_record.hpp"
+#include "call/peer_record.hpp"
 
 namespace peerq::detail {
 

@@ -14,7 +14,7 @@
 #include "api/monitoring/reports.hpp"
 #include "api/node_service.hpp"
 #include "api/node_state.hpp"
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/engine/wording.hpp"
 

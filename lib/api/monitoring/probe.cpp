@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "api/node_state.hpp"
-#include "node/call/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "node/shard/shard_runner.hpp"
 #include "peerq/port/replica_stores.hpp"
 

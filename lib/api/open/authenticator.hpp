@@ -3,9 +3,9 @@
 
 #include <memory>
 
-#include "node/call/service.hpp"
-#include "node/remote/server/server.hpp"
+#include "call/service.hpp"
 #include "peerq/port/credentials.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 

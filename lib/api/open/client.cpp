@@ -24,12 +24,12 @@
 #include "api/open/host_succession.hpp"
 #include "api/open/identification.hpp"
 #include "api/open/make_executor.hpp"
-#include "node/call/guard/adapters.hpp"
-#include "node/remote/client/client.hpp"
-#include "node/remote/transport_for.hpp"
+#include "call/guard/adapters.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/engine/wording.hpp"
+#include "remote/client/client.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq {
 

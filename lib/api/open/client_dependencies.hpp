@@ -7,13 +7,13 @@
 #include <string>
 #include <vector>
 
-#include "node/call/service.hpp"
-#include "node/remote/login.hpp"
+#include "call/service.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/client.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/executor.hpp"
+#include "remote/login.hpp"
 
 namespace peerq::remote {
 class Client;

@@ -10,10 +10,10 @@
 #include "api/monitoring/default_log.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/waiting.hpp"
-#include "node/call/retries.hpp"
-#include "node/remote/client/connector.hpp"
-#include "node/remote/client/keep_alive.hpp"
+#include "call/retries.hpp"
 #include "os/cancellation.hpp"
+#include "remote/client/connector.hpp"
+#include "remote/client/keep_alive.hpp"
 
 namespace peerq {
 

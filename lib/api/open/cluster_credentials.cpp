@@ -10,7 +10,6 @@
 #include <filesystem>
 #include <utility>
 
-#include "node/remote/peer/peer_certificate.hpp"
 #include "os/cancellation.hpp"
 #include "os/descriptor.hpp"
 #include "os/descriptors.hpp"
@@ -18,6 +17,7 @@
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/cluster_credentials.hpp"
 #include "peerq/engine/wording.hpp"
+#include "remote/peer/peer_certificate.hpp"
 
 namespace peerq {
 

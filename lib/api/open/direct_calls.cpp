@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/remote/client/client.hpp"
+#include "remote/client/client.hpp"
 
 namespace peerq::detail {
 

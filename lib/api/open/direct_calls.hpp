@@ -4,7 +4,7 @@
 #include <memory>
 #include <mutex>
 
-#include "node/remote/client/client_config.hpp"
+#include "remote/client/client_config.hpp"
 
 namespace peerq::remote {
 class Client;

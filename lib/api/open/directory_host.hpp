@@ -21,9 +21,9 @@
 #include "adapters/storage/disk/lockable_file.hpp"
 #include "api/open/direct_calls.hpp"
 #include "api/open/host_succession.hpp"
-#include "node/call/request.hpp"
-#include "node/remote/client/client_config.hpp"
+#include "call/request.hpp"
 #include "peerq/node.hpp"
+#include "remote/client/client_config.hpp"
 
 namespace peerq::detail {
 

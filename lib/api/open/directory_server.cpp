@@ -20,11 +20,11 @@
 #include "api/open/authenticator.hpp"
 #include "api/open/directory_host.hpp"
 #include "api/open/identification.hpp"
-#include "node/remote/server/server.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 #include "peerq/transports/shm.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 

@@ -10,9 +10,9 @@
 #include "adapters/wire/codec.hpp"
 #include "api/deadline.hpp"
 #include "api/waiting.hpp"
-#include "node/remote/client/client.hpp"
-#include "node/remote/peer/joining.hpp"
-#include "node/remote/transport_for.hpp"
+#include "remote/client/client.hpp"
+#include "remote/peer/joining.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::detail {
 

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "api/open/node_dependencies.hpp"
-#include "node/remote/peer/bootstrap.hpp"
-#include "node/remote/server/server.hpp"
 #include "peerq/cluster.hpp"
+#include "remote/peer/bootstrap.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 

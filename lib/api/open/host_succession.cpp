@@ -9,7 +9,7 @@
 #include "api/node_state.hpp"
 #include "api/open/direct_calls.hpp"
 #include "api/open/directory_server.hpp"
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 #include "node/loop/local_node.hpp"
 
 namespace peerq::detail {

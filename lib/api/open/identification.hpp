@@ -4,11 +4,11 @@
 #include <memory>
 #include <string_view>
 
-#include "node/remote/login.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/client.hpp"
 #include "peerq/port/credentials.hpp"
+#include "remote/login.hpp"
 
 namespace peerq::detail {
 

@@ -1,6 +1,6 @@
 // The composition root of a node without a data directory (S114).
 
-#include "node/call/in_memory.hpp"
+#include "call/in_memory.hpp"
 
 #include <new>
 #include <string>

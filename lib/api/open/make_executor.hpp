@@ -6,7 +6,7 @@
 
 #include "adapters/runtime/hosted_executor.hpp"
 #include "adapters/runtime/thread_executor.hpp"
-#include "node/call/guard/adapters.hpp"
+#include "call/guard/adapters.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/host_executor.hpp"
 #include "peerq/port/executor.hpp"

@@ -12,7 +12,7 @@
 #include "adapters/security/system_entropy.hpp"
 #include "adapters/wire/codec.hpp"
 #include "api/handles.hpp"
-#include "node/call/completion.hpp"
+#include "call/completion.hpp"
 #include "os/cancellation.hpp"
 
 namespace peerq::detail {

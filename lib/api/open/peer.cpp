@@ -28,14 +28,14 @@
 #include "api/open/bootstrap.hpp"
 #include "api/open/cluster_credentials.hpp"
 #include "api/open/peer_checks.hpp"
-#include "node/call/guard/exception_guard.hpp"
-#include "node/remote/peer/joining.hpp"
-#include "node/remote/peer/peer_certificate.hpp"
-#include "node/remote/transport_for.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "peerq/base/encoding.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/port/transport.hpp"
+#include "remote/peer/joining.hpp"
+#include "remote/peer/peer_certificate.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::detail {
 

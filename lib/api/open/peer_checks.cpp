@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/stoppable_wait.hpp"
-#include "node/remote/transport_for.hpp"
+#include "call/stoppable_wait.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::detail {
 

@@ -10,12 +10,12 @@
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
-#include "node/call/completion.hpp"
-#include "node/remote/server/server.hpp"
-#include "node/remote/transport_for.hpp"
+#include "call/completion.hpp"
 #include "os/cancellation.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
+#include "remote/server/server.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq {
 

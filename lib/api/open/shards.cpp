@@ -10,12 +10,12 @@
 #include "adapters/replication/configuration.hpp"
 #include "adapters/replication/raft_factory.hpp"
 #include "adapters/replication/single_replicator.hpp"
-#include "api/admin/new_epoch.hpp"
 #include "api/monitoring/audit_log.hpp"
 #include "api/open/bootstrap.hpp"
-#include "node/call/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "node/cluster/replica_manager.hpp"
 #include "peerq/port/replica_stores.hpp"
+#include "repair/new_epoch.hpp"
 
 namespace peerq::detail {
 

@@ -8,7 +8,7 @@
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
-#include "node/call/retry_ids.hpp"
+#include "call/retry_ids.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"

@@ -18,10 +18,10 @@
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
-#include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
-#include "node/call/completion.hpp"
-#include "node/call/retries.hpp"
+#include "call/completion.hpp"
+#include "call/retries.hpp"
+#include "consumer/state.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_counters.hpp"
 

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "api/consumer/settlement.hpp"
 #include "api/node_state.hpp"
+#include "consumer/settlement.hpp"
 
 namespace peerq::detail {
 

@@ -5,7 +5,7 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "node/call/replies.hpp"
+#include "call/replies.hpp"
 
 namespace peerq {
 

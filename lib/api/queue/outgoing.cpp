@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "api/arguments.hpp"
-#include "node/call/content_ids.hpp"
+#include "call/content_ids.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {

@@ -10,7 +10,7 @@
 #include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/stoppable.hpp"
-#include "node/call/own_payloads.hpp"
+#include "call/own_payloads.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::detail {

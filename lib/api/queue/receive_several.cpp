@@ -22,7 +22,7 @@
 #include "api/handles.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/stoppable.hpp"
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "api/calls.hpp"
-#include "node/call/redrive_filter.hpp"
+#include "call/redrive_filter.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "api/calls.hpp"
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 #include "peerq/delivery.hpp"
 #include "peerq/session.hpp"
 

@@ -13,7 +13,7 @@
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
 #include "api/queue/stoppable.hpp"
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/import.hpp"

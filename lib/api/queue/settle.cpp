@@ -10,12 +10,12 @@
 #include <type_traits>
 
 #include "api/arguments.hpp"
-#include "api/consumer/leases.hpp"
 #include "api/handles.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/given_up.hpp"
 #include "api/queue/outgoing.hpp"
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
+#include "consumer/leases.hpp"
 
 namespace peerq {
 

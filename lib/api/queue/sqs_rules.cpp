@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/node_state.hpp"
-#include "node/call/request_base.hpp"
+#include "call/request_base.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
 
 namespace peerq {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "api/node_state.hpp"
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 
 namespace peerq::detail {
 

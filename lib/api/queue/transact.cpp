@@ -11,7 +11,7 @@
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
 #include "api/queue/stoppable.hpp"
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {

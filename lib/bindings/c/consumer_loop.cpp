@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/consumer/crashing_jobs.hpp"
-#include "api/consumer/failed_jobs.hpp"
 #include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/settle.hpp"
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
+#include "consumer/crashing_jobs.hpp"
+#include "consumer/failed_jobs.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::c {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "api/consumer/crashing_jobs.hpp"
 #include "api/queue/settle.hpp"
+#include "consumer/crashing_jobs.hpp"
 
 namespace peerq::c {
 

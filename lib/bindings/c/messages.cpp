@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <atomic>
 
-#include "api/consumer/failed_jobs.hpp"
 #include "api/queue/send_many.hpp"
 #include "api/queue/settle.hpp"
 #include "bindings/c/calls.hpp"
 #include "bindings/c/consumer_loop.hpp"
 #include "bindings/c/options.hpp"
 #include "bindings/c/records.hpp"
+#include "consumer/failed_jobs.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/engine/wording.hpp"

@@ -1,9 +1,9 @@
 // Managing queues, and listing queues and topics.
 
-#include "api/consumer/settlement.hpp"
 #include "bindings/c/options.hpp"
 #include "bindings/c/records.hpp"
 #include "bindings/c/services.hpp"
+#include "consumer/settlement.hpp"
 #include "peerq/detail/listing.hpp"
 #include "peerq/detail/parameters.hpp"
 

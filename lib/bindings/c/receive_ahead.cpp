@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/consumer/settlement.hpp"
 #include "api/queue/settle.hpp"
-#include "node/call/batches.hpp"
+#include "call/batches.hpp"
+#include "consumer/settlement.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/batch.hpp"
 

@@ -22,9 +22,9 @@
 #include <stop_token>
 #include <vector>
 
-#include "api/consumer/receive_window.hpp"
-#include "api/consumer/window_hold.hpp"
 #include "bindings/c/results.hpp"
+#include "consumer/receive_window.hpp"
+#include "consumer/window_hold.hpp"
 
 namespace peerq::c {
 

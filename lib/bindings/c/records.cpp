@@ -1,6 +1,6 @@
 #include "bindings/c/records.hpp"
 
-#include "api/consumer/crashing_jobs.hpp"
+#include "consumer/crashing_jobs.hpp"
 
 namespace peerq::c {
 

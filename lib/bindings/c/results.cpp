@@ -4,9 +4,9 @@
 
 #include <map>
 
-#include "api/consumer/settlement.hpp"
 #include "api/queue/settle.hpp"
 #include "bindings/c/records.hpp"
+#include "consumer/settlement.hpp"
 
 namespace peerq::c {
 

@@ -10,9 +10,9 @@
 #include <variant>
 #include <vector>
 
-#include "api/consumer/leases.hpp"
 #include "bindings/c/handles.hpp"
 #include "bindings/c/log.hpp"
+#include "consumer/leases.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "peerq/topic.hpp"

@@ -1,4 +1,4 @@
-#include "node/call/guard/adapters.hpp"
+#include "call/guard/adapters.hpp"
 
 #include <utility>
 #include <vector>

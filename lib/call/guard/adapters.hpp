@@ -10,8 +10,8 @@
 #include <memory>
 #include <utility>
 
-#include "node/call/guard/exception_guard.hpp"
-#include "node/call/service.hpp"
+#include "call/guard/exception_guard.hpp"
+#include "call/service.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::node {

@@ -1,4 +1,4 @@
-#include "node/call/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -6,7 +6,7 @@
 #include <exception>
 #include <new>
 
-#include "node/call/completion.hpp"
+#include "call/completion.hpp"
 #include "os/exceptions.hpp"
 #include "os/sanitizer.hpp"
 

@@ -1,7 +1,7 @@
 #pragma once
 // This folder turns an exception in any component of a node or client into a failure of the whole node or
 // client. lib/api/open creates the `ExceptionGuard`, and wraps the service and the executors in the adapters
-// of adapters.hpp. lib/node/remote wraps the handlers of connections likewise. The folder has no thread of
+// of adapters.hpp. lib/remote wraps the handlers of connections likewise. The folder has no thread of
 // its own: its code runs on the threads of the application, the executors and the transports when they enter
 // the node.
 //
@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/port/executor.hpp"

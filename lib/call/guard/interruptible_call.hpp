@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "node/call/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "os/process_id.hpp"
 
 namespace peerq::node {

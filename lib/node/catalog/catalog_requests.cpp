@@ -6,8 +6,8 @@
 #include <variant>
 #include <vector>
 
-#include "node/call/in_memory.hpp"
-#include "node/call/reply_queues.hpp"
+#include "call/in_memory.hpp"
+#include "call/reply_queues.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/engine/catalog/layout_changes.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"

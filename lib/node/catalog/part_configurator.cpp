@@ -7,7 +7,7 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 #include "peerq/engine/catalog/layout_changes.hpp"
 
 namespace peerq::node {

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <string>
 
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 
 namespace peerq::node {
 namespace {

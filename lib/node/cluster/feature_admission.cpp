@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 #include "node/cluster/voter_planner.hpp"
 #include "node/shard/peer_versions.hpp"
 #include "peerq/engine/catalog/members.hpp"

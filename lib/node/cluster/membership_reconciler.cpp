@@ -7,7 +7,7 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/automatic_replacement.hpp"
+#include "call/automatic_replacement.hpp"
 #include "node/cluster/shard_recovery.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <mutex>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/shard/configure_shard.hpp"
 #include "peerq/base/plant.hpp"
 

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "node/call/snapshot_limits.hpp"
+#include "call/snapshot_limits.hpp"
 #include "node/cluster/peer_contacts.hpp"
 #include "node/scheduler/scheduler.hpp"
 #include "node/shard/shard_status.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 
 namespace peerq::node {
 

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <thread>
 
-#include "node/call/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "node/loop/recovery.hpp"
 #include "node/loop/shutdown.hpp"
 

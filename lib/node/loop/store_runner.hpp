@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "node/call/forwarder.hpp"
+#include "call/forwarder.hpp"
 #include "node/loop/health.hpp"
 #include "node/scheduler/node_parts.hpp"
 #include "node/scheduler/scheduler.hpp"

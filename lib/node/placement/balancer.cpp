@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
 #include "node/cluster/cluster_members.hpp"
 #include "node/cluster/peer_health.hpp"
 #include "node/cluster/shard_recovery.hpp"

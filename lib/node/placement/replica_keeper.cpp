@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
 
 namespace peerq::placement {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/call/reorder_buffer.hpp"
+#include "call/reorder_buffer.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::routing {

@@ -22,7 +22,7 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/client/client.hpp"
+#include "remote/client/client.hpp"
 
 namespace peerq::routing {
 

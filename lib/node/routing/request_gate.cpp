@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/completion.hpp"
-#include "node/call/retries.hpp"
-#include "node/call/tasks.hpp"
+#include "call/completion.hpp"
+#include "call/retries.hpp"
+#include "call/tasks.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/wording.hpp"
 

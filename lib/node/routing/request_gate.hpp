@@ -7,7 +7,7 @@
 #include <memory>
 #include <mutex>
 
-#include "node/call/service.hpp"
+#include "call/service.hpp"
 
 namespace peerq::routing {
 

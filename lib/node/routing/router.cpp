@@ -6,8 +6,8 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/inline.hpp"
-#include "node/call/shard_errors.hpp"
+#include "call/inline.hpp"
+#include "call/shard_errors.hpp"
 #include "node/routing/node_queries.hpp"
 #include "node/routing/parts/assignment.hpp"
 #include "node/routing/parts/generation_gate.hpp"

@@ -6,8 +6,8 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/shard_errors.hpp"
-#include "node/call/tasks.hpp"
+#include "call/shard_errors.hpp"
+#include "call/tasks.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 
 namespace peerq::routing {

@@ -4,9 +4,9 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/reorder_buffer.hpp"
-#include "node/call/retries.hpp"
-#include "node/call/shard_errors.hpp"
+#include "call/reorder_buffer.hpp"
+#include "call/retries.hpp"
+#include "call/shard_errors.hpp"
 #include "node/shard/shard_runner.hpp"
 #include "peerq/port/replica_stores.hpp"
 

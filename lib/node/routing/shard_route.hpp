@@ -34,10 +34,10 @@
 #include <vector>
 
 #include "node/loop/local_node.hpp"
-#include "node/remote/client/client.hpp"
-#include "node/remote/peer/known_peers.hpp"
 #include "node/routing/leader_clients.hpp"
 #include "node/routing/request_gate.hpp"
+#include "remote/client/client.hpp"
+#include "remote/peer/known_peers.hpp"
 
 namespace peerq::routing {
 

@@ -1,8 +1,8 @@
 #include "node/scheduler/forward_queue.hpp"
 
-#include "node/call/batches.hpp"
-#include "node/call/completion.hpp"
-#include "node/call/tasks.hpp"
+#include "call/batches.hpp"
+#include "call/completion.hpp"
+#include "call/tasks.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::node {

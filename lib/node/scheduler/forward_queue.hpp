@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
-#include "node/call/forwarder.hpp"
-#include "node/call/service.hpp"
+#include "call/forwarder.hpp"
+#include "call/service.hpp"
 #include "node/scheduler/mailbox.hpp"
 
 namespace peerq::node {

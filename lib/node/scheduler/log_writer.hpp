@@ -8,7 +8,7 @@
 #include <mutex>
 #include <vector>
 
-#include "node/call/service.hpp"
+#include "call/service.hpp"
 #include "node/scheduler/lifecycle.hpp"
 #include "peerq/port/log.hpp"
 

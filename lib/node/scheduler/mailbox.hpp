@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "node/call/node_budgets.hpp"
-#include "node/call/peer_record.hpp"
-#include "node/call/service.hpp"
+#include "call/node_budgets.hpp"
+#include "call/peer_record.hpp"
+#include "call/service.hpp"
 #include "node/scheduler/disk_health.hpp"
 #include "peerq/port/clock_records.hpp"
 #include "peerq/port/consensus.hpp"

@@ -8,8 +8,8 @@
 #include <optional>
 #include <utility>
 
-#include "node/call/completion.hpp"
-#include "node/call/retries.hpp"
+#include "call/completion.hpp"
+#include "call/retries.hpp"
 
 namespace peerq::node {
 

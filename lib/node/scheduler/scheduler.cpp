@@ -4,9 +4,9 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/batches.hpp"
-#include "node/call/inline.hpp"
-#include "node/call/tasks.hpp"
+#include "call/batches.hpp"
+#include "call/inline.hpp"
+#include "call/tasks.hpp"
 
 namespace peerq::node {
 namespace {

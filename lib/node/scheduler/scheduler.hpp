@@ -30,7 +30,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/scheduler/forward_queue.hpp"
 #include "node/scheduler/storage_monitor.hpp"
 #include "node/scheduler/strand.hpp"

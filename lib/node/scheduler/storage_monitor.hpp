@@ -6,7 +6,7 @@
 #include <limits>
 #include <mutex>
 
-#include "node/call/gauge.hpp"
+#include "call/gauge.hpp"
 #include "node/scheduler/log_writer.hpp"
 #include "node/scheduler/node_parts.hpp"
 #include "node/scheduler/table_lock.hpp"

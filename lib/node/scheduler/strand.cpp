@@ -1,6 +1,6 @@
 #include "node/scheduler/strand.hpp"
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/scheduler/scheduler.hpp"
 #include "peerq/base/assert.hpp"
 

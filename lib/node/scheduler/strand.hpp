@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/completion.hpp"
+#include "call/completion.hpp"
 #include "node/scheduler/mailbox.hpp"
 
 namespace peerq::node {

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/wording.hpp"
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string_view>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/shard/node_view.hpp"
 
 namespace peerq::node {

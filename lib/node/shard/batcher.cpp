@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/shard/parked_cancels.hpp"
 #include "node/shard/retry_backoff.hpp"
 #include "peerq/engine/commands/poison_rules.hpp"

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/inline.hpp"
-#include "node/call/request.hpp"
+#include "call/inline.hpp"
+#include "call/request.hpp"
 #include "node/shard/change_guard.hpp"
 #include "node/shard/node_view.hpp"
 #include "node/shard/replacement_delays.hpp"

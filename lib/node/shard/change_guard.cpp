@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/call/subjects_version.hpp"
+#include "call/subjects_version.hpp"
 #include "node/shard/topic_rights.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/commands/validate.hpp"

@@ -1,6 +1,6 @@
 #include "node/shard/configure_shard.hpp"
 
-#include "node/call/replies.hpp"
+#include "call/replies.hpp"
 
 namespace peerq::node {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/executor.hpp"
 
 namespace peerq::node {
@@ -16,7 +16,7 @@ namespace peerq::node {
 class ShardRunner;
 
 /// Returns the error for a message whose payload could not be read because of `cause`. Clients recognise this
-/// error by the first word of its text (lib/node/remote/encodings.hpp).
+/// error by the first word of its text (lib/remote/encodings.hpp).
 Error corrupt_message_error(std::string_view queue, MessageId id, const Error& cause);
 
 /// One of the messages that a receive or a query was about to return when a corrupt payload was found among

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "node/call/replies.hpp"
+#include "call/replies.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/wording.hpp"
 

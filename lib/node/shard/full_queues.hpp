@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/state_machine.hpp"
 
 namespace peerq::node {

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/gauge.hpp"
-#include "node/call/request.hpp"
+#include "call/gauge.hpp"
+#include "call/request.hpp"
 #include "node/shard/slot_queue.hpp"
 
 namespace peerq::node {

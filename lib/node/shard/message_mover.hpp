@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/shard/cold_payloads.hpp"
 #include "node/shard/shard_runner.hpp"
 #include "peerq/base/ids.hpp"

@@ -15,7 +15,7 @@
 #include <cstdint>
 #include <span>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/shard/replica.hpp"
 #include "node/shard/scans.hpp"
 

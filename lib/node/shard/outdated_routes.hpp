@@ -3,7 +3,7 @@
 // the queue hands partitions over to new parts, and the old part's *generation* number rises (S86). A request
 // that carries a lower generation was routed by a router that did not know of the new parts yet.
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/state_machine.hpp"
 
 namespace peerq::node {

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/only_parked.hpp"
+#include "call/only_parked.hpp"
 
 namespace peerq::node {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "node/call/content_ids.hpp"
-#include "node/call/split_duplicates.hpp"
+#include "call/content_ids.hpp"
+#include "call/split_duplicates.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/wording.hpp"
 

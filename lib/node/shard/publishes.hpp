@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <set>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {

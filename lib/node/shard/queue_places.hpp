@@ -15,7 +15,7 @@
 #include <utility>
 #include <variant>
 
-#include "node/call/coalescing.hpp"
+#include "call/coalescing.hpp"
 #include "node/shard/shared_map.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/commands/config.hpp"

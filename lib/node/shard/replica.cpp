@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 
 namespace peerq::node {
 namespace {

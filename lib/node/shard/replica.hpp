@@ -12,7 +12,7 @@
 #include <type_traits>
 #include <vector>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/scheduler/context.hpp"
 #include "node/scheduler/storage_monitor.hpp"
 #include "node/scheduler/strand.hpp"

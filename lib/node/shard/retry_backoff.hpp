@@ -3,7 +3,7 @@
 // stored entries require. So the leader names the delay as it builds the entry, and every release applies
 // that alike.
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/state_machine.hpp"
 
 namespace peerq::node {

@@ -4,11 +4,11 @@
 #include <string>
 #include <string_view>
 
-#include "node/call/inline.hpp"
-#include "node/call/later_number.hpp"
-#include "node/call/meters.hpp"
-#include "node/call/replies.hpp"
-#include "node/call/tasks.hpp"
+#include "call/inline.hpp"
+#include "call/later_number.hpp"
+#include "call/meters.hpp"
+#include "call/replies.hpp"
+#include "call/tasks.hpp"
 #include "node/shard/cold_payloads.hpp"
 #include "node/shard/full_queues.hpp"
 #include "node/shard/publishes.hpp"

@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/shard/batcher.hpp"
 #include "node/shard/corrupt_messages.hpp"
 #include "node/shard/rate_window.hpp"

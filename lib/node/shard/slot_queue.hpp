@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 
 namespace peerq::node {
 

@@ -2,7 +2,7 @@
 // Refuses a change that takes away a right on a topic to no effect, because its user can still read a
 // subscriber (S103). The leader checks this before it logs the change, so that it holds for every client.
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "node/shard/shard_status.hpp"
 
 namespace peerq::node {

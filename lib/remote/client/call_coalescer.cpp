@@ -1,10 +1,10 @@
-#include "node/remote/client/call_coalescer.hpp"
+#include "remote/client/call_coalescer.hpp"
 
 #include <algorithm>
 #include <memory>
 #include <utility>
 
-#include "node/remote/forwarding.hpp"
+#include "remote/forwarding.hpp"
 
 namespace peerq::remote {
 

@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/client/call_table.hpp"
+#include "remote/client/call_table.hpp"
 
 namespace peerq::remote {
 

@@ -1,20 +1,20 @@
-#include "node/remote/client/call_dispatcher.hpp"
+#include "remote/client/call_dispatcher.hpp"
 
 #include <fmt/format.h>
 
 #include <chrono>
 
-#include "node/call/later_number.hpp"
-#include "node/call/reorder_buffer.hpp"
-#include "node/call/retries.hpp"
-#include "node/call/shard_errors.hpp"
-#include "node/remote/client/calls.hpp"
-#include "node/remote/client/direct_requests.hpp"
-#include "node/remote/encodings.hpp"
-#include "node/remote/forwarding.hpp"
-#include "node/remote/releases.hpp"
+#include "call/later_number.hpp"
+#include "call/reorder_buffer.hpp"
+#include "call/retries.hpp"
+#include "call/shard_errors.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/queue/retry.hpp"
+#include "remote/client/calls.hpp"
+#include "remote/client/direct_requests.hpp"
+#include "remote/encodings.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/releases.hpp"
 
 namespace peerq::remote {
 

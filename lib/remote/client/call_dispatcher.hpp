@@ -21,16 +21,16 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/client/call_coalescer.hpp"
-#include "node/remote/client/call_table.hpp"
-#include "node/remote/client/client_config.hpp"
-#include "node/remote/client/client_link.hpp"
-#include "node/remote/client/client_session.hpp"
-#include "node/remote/client/client_timer.hpp"
-#include "node/remote/client/forward_backoff.hpp"
-#include "node/remote/client/receive_pacer.hpp"
-#include "node/remote/client/server_time.hpp"
 #include "peerq/port/clock.hpp"
+#include "remote/client/call_coalescer.hpp"
+#include "remote/client/call_table.hpp"
+#include "remote/client/client_config.hpp"
+#include "remote/client/client_link.hpp"
+#include "remote/client/client_session.hpp"
+#include "remote/client/client_timer.hpp"
+#include "remote/client/forward_backoff.hpp"
+#include "remote/client/receive_pacer.hpp"
+#include "remote/client/server_time.hpp"
 
 namespace peerq::remote {
 

@@ -1,9 +1,9 @@
-#include "node/remote/client/call_table.hpp"
+#include "remote/client/call_table.hpp"
 
 #include <string>
 #include <utility>
 
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::remote {

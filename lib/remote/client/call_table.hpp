@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/completion.hpp"
-#include "node/call/node_budgets.hpp"
-#include "node/call/request.hpp"
+#include "call/completion.hpp"
+#include "call/node_budgets.hpp"
+#include "call/request.hpp"
 
 namespace peerq::remote {
 

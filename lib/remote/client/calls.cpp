@@ -1,11 +1,11 @@
-#include "node/remote/client/calls.hpp"
+#include "remote/client/calls.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "node/call/request.hpp"
-#include "node/remote/encodings.hpp"
-#include "node/remote/query_codec.hpp"
+#include "call/request.hpp"
+#include "remote/encodings.hpp"
+#include "remote/query_codec.hpp"
 
 namespace peerq::remote {
 

@@ -3,9 +3,9 @@
 
 #include <vector>
 
-#include "node/call/request.hpp"
-#include "node/remote/client/server_time.hpp"
+#include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
+#include "remote/client/server_time.hpp"
 
 namespace peerq::remote {
 

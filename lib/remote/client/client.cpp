@@ -1,4 +1,4 @@
-#include "node/remote/client/client.hpp"
+#include "remote/client/client.hpp"
 
 #include <algorithm>
 #include <array>
@@ -6,19 +6,19 @@
 #include <utility>
 #include <variant>
 
-#include "node/call/batches.hpp"
-#include "node/call/completion.hpp"
-#include "node/call/guard/adapters.hpp"
-#include "node/call/guard/interruptible_call.hpp"
-#include "node/remote/client/calls.hpp"
-#include "node/remote/client/direct_requests.hpp"
-#include "node/remote/encodings.hpp"
-#include "node/remote/forwarding.hpp"
-#include "node/remote/frame_limits.hpp"
-#include "node/remote/transport_for.hpp"
+#include "call/batches.hpp"
+#include "call/completion.hpp"
+#include "call/guard/adapters.hpp"
+#include "call/guard/interruptible_call.hpp"
 #include "os/process_id.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/port/signals.hpp"
+#include "remote/client/calls.hpp"
+#include "remote/client/direct_requests.hpp"
+#include "remote/encodings.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/frame_limits.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::remote {
 

@@ -28,12 +28,12 @@
 #include <string>
 #include <vector>
 
-#include "node/call/service.hpp"
-#include "node/remote/client/call_dispatcher.hpp"
-#include "node/remote/client/client_config.hpp"
-#include "node/remote/client/connection_manager.hpp"
-#include "node/remote/client/own_node.hpp"
-#include "node/remote/dial_handler.hpp"
+#include "call/service.hpp"
+#include "remote/client/call_dispatcher.hpp"
+#include "remote/client/client_config.hpp"
+#include "remote/client/connection_manager.hpp"
+#include "remote/client/own_node.hpp"
+#include "remote/dial_handler.hpp"
 
 namespace peerq::remote {
 

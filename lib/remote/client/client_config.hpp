@@ -6,12 +6,12 @@
 #include <string>
 #include <vector>
 
-#include "node/call/node_budgets.hpp"
-#include "node/call/service.hpp"
-#include "node/remote/login.hpp"
+#include "call/node_budgets.hpp"
+#include "call/service.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/receipt.hpp"
+#include "remote/login.hpp"
 
 namespace peerq::remote {
 

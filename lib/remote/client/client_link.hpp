@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/client/server_time.hpp"
-#include "node/remote/progress_monitor.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/port/handshake.hpp"
 #include "peerq/port/transport.hpp"
+#include "remote/client/server_time.hpp"
+#include "remote/progress_monitor.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "node/remote/client/client_session.hpp"
+#include "remote/client/client_session.hpp"
 
 #include <algorithm>
 #include <array>

@@ -13,7 +13,7 @@
 #include <span>
 #include <vector>
 
-#include "node/remote/client/call_table.hpp"
+#include "remote/client/call_table.hpp"
 
 namespace peerq::remote {
 

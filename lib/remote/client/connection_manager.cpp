@@ -1,12 +1,12 @@
-#include "node/remote/client/connection_manager.hpp"
+#include "remote/client/connection_manager.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "node/remote/forwarding.hpp"
-#include "node/remote/peer/known_peers.hpp"
 #include "peerq/base/assert.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/peer/known_peers.hpp"
 
 namespace peerq::remote {
 

@@ -28,12 +28,12 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/client/call_dispatcher.hpp"
-#include "node/remote/client/connector.hpp"
-#include "node/remote/client/keep_alive.hpp"
-#include "node/remote/client/leader_locator.hpp"
-#include "node/remote/client/server_health.hpp"
-#include "node/remote/client/server_search.hpp"
+#include "remote/client/call_dispatcher.hpp"
+#include "remote/client/connector.hpp"
+#include "remote/client/keep_alive.hpp"
+#include "remote/client/leader_locator.hpp"
+#include "remote/client/server_health.hpp"
+#include "remote/client/server_search.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "node/remote/client/connector.hpp"
+#include "remote/client/connector.hpp"
 
 #include <algorithm>
 #include <chrono>

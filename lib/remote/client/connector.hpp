@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/client/client_link.hpp"
+#include "remote/client/client_link.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "node/remote/client/direct_requests.hpp"
+#include "remote/client/direct_requests.hpp"
 
 #include <algorithm>
 #include <cstdint>

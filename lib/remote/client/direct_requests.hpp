@@ -1,7 +1,7 @@
 #pragma once
 // Prepares the request of a direct call (own_node.hpp) for another attempt, after a node has worked on it.
 
-#include "node/remote/client/call_table.hpp"
+#include "remote/client/call_table.hpp"
 
 namespace peerq::remote {
 

@@ -1,9 +1,9 @@
-#include "node/remote/client/forward_backoff.hpp"
+#include "remote/client/forward_backoff.hpp"
 
 #include <chrono>
 #include <utility>
 
-#include "node/call/reorder_buffer.hpp"
+#include "call/reorder_buffer.hpp"
 
 namespace peerq::remote {
 

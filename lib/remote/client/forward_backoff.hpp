@@ -23,7 +23,7 @@
 #include <set>
 #include <vector>
 
-#include "node/remote/client/call_table.hpp"
+#include "remote/client/call_table.hpp"
 
 namespace peerq::remote {
 

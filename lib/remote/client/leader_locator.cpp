@@ -1,10 +1,10 @@
-#include "node/remote/client/leader_locator.hpp"
+#include "remote/client/leader_locator.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "node/remote/transport_for.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::remote {
 

@@ -17,9 +17,9 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/client/call_table.hpp"
-#include "node/remote/client/client_link.hpp"
 #include "peerq/port/protocol.hpp"
+#include "remote/client/call_table.hpp"
+#include "remote/client/client_link.hpp"
 
 namespace peerq::remote {
 

@@ -1,13 +1,13 @@
-#include "node/remote/client/own_node.hpp"
+#include "remote/client/own_node.hpp"
 
 #include <algorithm>
 #include <span>
 #include <utility>
 
-#include "node/call/batches.hpp"
-#include "node/call/meters.hpp"
-#include "node/remote/client/client.hpp"
-#include "node/remote/server/requests.hpp"
+#include "call/batches.hpp"
+#include "call/meters.hpp"
+#include "remote/client/client.hpp"
+#include "remote/server/requests.hpp"
 
 namespace peerq::remote {
 

@@ -14,8 +14,8 @@
 #include <cstdint>
 #include <memory>
 
-#include "node/call/completion.hpp"
-#include "node/remote/client/client_config.hpp"
+#include "call/completion.hpp"
+#include "remote/client/client_config.hpp"
 
 namespace peerq::remote {
 

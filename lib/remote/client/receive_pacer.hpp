@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/client/call_table.hpp"
-#include "node/remote/client/server_time.hpp"
 #include "peerq/port/clock.hpp"
+#include "remote/client/call_table.hpp"
+#include "remote/client/server_time.hpp"
 
 namespace peerq::remote {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <chrono>
 
-#include "node/remote/progress_monitor.hpp"
 #include "peerq/base/time.hpp"
+#include "remote/progress_monitor.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "node/remote/client/server_search.hpp"
+#include "remote/client/server_search.hpp"
 
 #include <algorithm>
 #include <utility>

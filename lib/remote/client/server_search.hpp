@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/client/client_link.hpp"
-#include "node/remote/client/keep_alive.hpp"
 #include "peerq/base/time.hpp"
+#include "remote/client/client_link.hpp"
+#include "remote/client/keep_alive.hpp"
 
 namespace peerq::remote {
 

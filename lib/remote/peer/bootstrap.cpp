@@ -1,4 +1,4 @@
-#include "node/remote/peer/bootstrap.hpp"
+#include "remote/peer/bootstrap.hpp"
 
 #include <fmt/format.h>
 
@@ -10,13 +10,13 @@
 #include <string_view>
 #include <variant>
 
-#include "node/call/stoppable_wait.hpp"
-#include "node/remote/dial_handler.hpp"
-#include "node/remote/frame_limits.hpp"
-#include "node/remote/peer/joining.hpp"
-#include "node/remote/peer/peer_certificate.hpp"
-#include "node/remote/progress_monitor.hpp"
-#include "node/remote/transport_for.hpp"
+#include "call/stoppable_wait.hpp"
+#include "remote/dial_handler.hpp"
+#include "remote/frame_limits.hpp"
+#include "remote/peer/joining.hpp"
+#include "remote/peer/peer_certificate.hpp"
+#include "remote/progress_monitor.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::remote {
 

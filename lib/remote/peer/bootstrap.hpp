@@ -34,13 +34,13 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/peer/peer_authenticator.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/executor.hpp"
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/transport.hpp"
+#include "remote/peer/peer_authenticator.hpp"
 
 namespace peerq::remote {
 

@@ -1,10 +1,10 @@
-#include "node/remote/peer/founder_calls.hpp"
+#include "remote/peer/founder_calls.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "node/remote/forwarding.hpp"
-#include "node/remote/transport_for.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::remote {
 

@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/peer/peer_link.hpp"
 #include "peerq/port/executor.hpp"
 #include "peerq/port/store.hpp"
+#include "remote/peer/peer_link.hpp"
 
 namespace peerq::remote {
 

@@ -47,12 +47,12 @@
 #include <string_view>
 #include <vector>
 
-#include "node/call/peer_record.hpp"
-#include "node/remote/peer/bootstrap.hpp"
-#include "node/remote/peer/peer_authenticator.hpp"
+#include "call/peer_record.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/port/membership.hpp"
 #include "peerq/port/store.hpp"
+#include "remote/peer/bootstrap.hpp"
+#include "remote/peer/peer_authenticator.hpp"
 
 namespace peerq::remote {
 

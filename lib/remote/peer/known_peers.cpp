@@ -1,4 +1,4 @@
-#include "node/remote/peer/known_peers.hpp"
+#include "remote/peer/known_peers.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,12 +1,12 @@
-#include "node/remote/peer/member_search.hpp"
+#include "remote/peer/member_search.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "node/remote/forwarding.hpp"
-#include "node/remote/transport_for.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::remote {
 

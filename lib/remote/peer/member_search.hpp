@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/peer/peer_link.hpp"
+#include "remote/peer/peer_link.hpp"
 
 namespace peerq::remote {
 

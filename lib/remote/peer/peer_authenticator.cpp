@@ -1,11 +1,11 @@
-#include "node/remote/peer/peer_authenticator.hpp"
+#include "remote/peer/peer_authenticator.hpp"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "node/remote/forwarding.hpp"
+#include "remote/forwarding.hpp"
 
 namespace peerq::remote {
 

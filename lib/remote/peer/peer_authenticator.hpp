@@ -29,11 +29,11 @@
 #include <optional>
 #include <string>
 
-#include "node/remote/login.hpp"
-#include "node/remote/peer/known_peers.hpp"
-#include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/port/credentials.hpp"
+#include "remote/login.hpp"
+#include "remote/peer/known_peers.hpp"
+#include "remote/peer/peer_certificate.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "node/remote/peer/peer_certificate.hpp"
+#include "remote/peer/peer_certificate.hpp"
 
 #include <arpa/inet.h>
 #include <fmt/format.h>

@@ -1,4 +1,4 @@
-#include "node/remote/peer/peer_link.hpp"
+#include "remote/peer/peer_link.hpp"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "node/remote/forwarding.hpp"
-#include "node/remote/frame_limits.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/frame_limits.hpp"
 
 namespace peerq::remote {
 

@@ -12,15 +12,15 @@
 #include <optional>
 #include <vector>
 
-#include "node/remote/dial_handler.hpp"
-#include "node/remote/peer/peer_authenticator.hpp"
-#include "node/remote/progress_monitor.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/observer.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/transport.hpp"
+#include "remote/dial_handler.hpp"
+#include "remote/peer/peer_authenticator.hpp"
+#include "remote/progress_monitor.hpp"
 
 namespace peerq::remote {
 

@@ -1,10 +1,10 @@
-#include "node/remote/peer/peer_links.hpp"
+#include "remote/peer/peer_links.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "node/remote/peer/joining.hpp"
-#include "node/remote/transport_for.hpp"
+#include "remote/peer/joining.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::remote {
 

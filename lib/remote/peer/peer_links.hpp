@@ -16,10 +16,10 @@
 #include <string>
 #include <vector>
 
-#include "node/remote/peer/founder_calls.hpp"
-#include "node/remote/peer/member_search.hpp"
-#include "node/remote/peer/peer_link.hpp"
 #include "peerq/port/executor.hpp"
+#include "remote/peer/founder_calls.hpp"
+#include "remote/peer/member_search.hpp"
+#include "remote/peer/peer_link.hpp"
 
 namespace peerq::remote {
 

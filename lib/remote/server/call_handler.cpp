@@ -1,16 +1,16 @@
-#include "node/remote/server/call_handler.hpp"
+#include "remote/server/call_handler.hpp"
 
 #include <algorithm>
 #include <vector>
 
-#include "node/call/batches.hpp"
-#include "node/call/meters.hpp"
-#include "node/call/own_payloads.hpp"
-#include "node/call/reorder_buffer.hpp"
-#include "node/remote/encodings.hpp"
-#include "node/remote/forwarding.hpp"
-#include "node/remote/releases.hpp"
+#include "call/batches.hpp"
+#include "call/meters.hpp"
+#include "call/own_payloads.hpp"
+#include "call/reorder_buffer.hpp"
 #include "peerq/base/assert.hpp"
+#include "remote/encodings.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/releases.hpp"
 
 namespace peerq::remote {
 

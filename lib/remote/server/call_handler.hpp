@@ -11,12 +11,12 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/request.hpp"
-#include "node/call/service.hpp"
-#include "node/remote/server/open_calls.hpp"
-#include "node/remote/server/refused_payload.hpp"
-#include "node/remote/server/requests.hpp"
-#include "node/remote/server/server_channel.hpp"
+#include "call/request.hpp"
+#include "call/service.hpp"
+#include "remote/server/open_calls.hpp"
+#include "remote/server/refused_payload.hpp"
+#include "remote/server/requests.hpp"
+#include "remote/server/server_channel.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "node/remote/server/certificate_watch.hpp"
+#include "remote/server/certificate_watch.hpp"
 
 #include <fmt/format.h>
 
@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "node/call/meters.hpp"
+#include "call/meters.hpp"
 #include "os/certificate_warning.hpp"
 
 namespace peerq::remote {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <span>
 
-#include "node/call/service.hpp"
+#include "call/service.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::remote {

@@ -8,9 +8,9 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "node/remote/progress_monitor.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/time.hpp"
+#include "remote/progress_monitor.hpp"
 
 namespace peerq::remote {
 

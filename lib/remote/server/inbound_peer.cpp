@@ -1,4 +1,4 @@
-#include "node/remote/server/inbound_peer.hpp"
+#include "remote/server/inbound_peer.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -6,11 +6,11 @@
 #include <utility>
 #include <variant>
 
-#include "node/remote/forwarding.hpp"
-#include "node/remote/frame_limits.hpp"
-#include "node/remote/peer/founder_calls.hpp"
-#include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/engine/catalog/members.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/frame_limits.hpp"
+#include "remote/peer/founder_calls.hpp"
+#include "remote/peer/peer_certificate.hpp"
 
 namespace peerq::remote {
 

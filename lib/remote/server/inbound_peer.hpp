@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/server/peer_admission.hpp"
-#include "node/remote/server/server_channel.hpp"
+#include "remote/server/peer_admission.hpp"
+#include "remote/server/server_channel.hpp"
 
 namespace peerq::remote {
 

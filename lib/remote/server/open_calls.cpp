@@ -1,4 +1,4 @@
-#include "node/remote/server/open_calls.hpp"
+#include "remote/server/open_calls.hpp"
 
 #include <algorithm>
 #include <string>

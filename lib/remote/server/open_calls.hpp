@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::remote {
 

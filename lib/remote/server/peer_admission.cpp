@@ -1,11 +1,11 @@
-#include "node/remote/server/peer_admission.hpp"
+#include "remote/server/peer_admission.hpp"
 
 #include <fmt/format.h>
 
 #include <chrono>
 #include <utility>
 
-#include "node/call/automatic_replacement.hpp"
+#include "call/automatic_replacement.hpp"
 
 namespace peerq::remote {
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "node/remote/server/server_channel.hpp"
+#include "remote/server/server_channel.hpp"
 
 namespace peerq::remote {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "node/remote/server/requests.hpp"
+#include "remote/server/requests.hpp"
 
 #include <fmt/format.h>
 
@@ -6,15 +6,15 @@
 #include <string>
 #include <utility>
 
-#include "node/call/reply_queues.hpp"
-#include "node/call/request_pool.hpp"
-#include "node/call/retries.hpp"
-#include "node/remote/encodings.hpp"
-#include "node/remote/query_codec.hpp"
+#include "call/reply_queues.hpp"
+#include "call/request_pool.hpp"
+#include "call/retries.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
+#include "remote/encodings.hpp"
+#include "remote/query_codec.hpp"
 
 namespace peerq::remote {
 

@@ -10,7 +10,7 @@
 
 #include <memory>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/calendar.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/protocol.hpp"

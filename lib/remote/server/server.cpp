@@ -1,13 +1,13 @@
-#include "node/remote/server/server.hpp"
+#include "remote/server/server.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>
 
-#include "node/call/tasks.hpp"
-#include "node/remote/server/server_connection.hpp"
+#include "call/tasks.hpp"
 #include "os/patience.hpp"
+#include "remote/server/server_connection.hpp"
 
 namespace peerq::remote {
 

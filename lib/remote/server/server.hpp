@@ -20,9 +20,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/server/certificate_watch.hpp"
-#include "node/remote/server/server_context.hpp"
 #include "peerq/port/transport.hpp"
+#include "remote/server/certificate_watch.hpp"
+#include "remote/server/server_context.hpp"
 
 namespace peerq::remote {
 

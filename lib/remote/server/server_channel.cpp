@@ -1,8 +1,8 @@
-#include "node/remote/server/server_channel.hpp"
+#include "remote/server/server_channel.hpp"
 
 #include <fmt/format.h>
 
-#include "node/call/meters.hpp"
+#include "call/meters.hpp"
 #include "os/escapes.hpp"
 
 namespace peerq::remote {

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "node/remote/server/server_context.hpp"
+#include "remote/server/server_context.hpp"
 
 namespace peerq::remote {
 

@@ -1,12 +1,12 @@
-#include "node/remote/server/server_connection.hpp"
+#include "remote/server/server_connection.hpp"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 #include <variant>
 
-#include "node/remote/forwarding.hpp"
-#include "node/remote/frame_limits.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/frame_limits.hpp"
 
 namespace peerq::remote {
 

@@ -5,10 +5,10 @@
 #include <functional>
 #include <memory>
 
-#include "node/remote/server/call_handler.hpp"
-#include "node/remote/server/idle_monitor.hpp"
-#include "node/remote/server/inbound_peer.hpp"
-#include "node/remote/server/server_channel.hpp"
+#include "remote/server/call_handler.hpp"
+#include "remote/server/idle_monitor.hpp"
+#include "remote/server/inbound_peer.hpp"
+#include "remote/server/server_channel.hpp"
 
 namespace peerq::remote {
 

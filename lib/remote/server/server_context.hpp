@@ -13,17 +13,17 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/request_pool.hpp"
-#include "node/call/service.hpp"
-#include "node/remote/login.hpp"
-#include "node/remote/peer/bootstrap.hpp"
-#include "node/remote/peer/joining.hpp"
-#include "node/remote/peer/peer_authenticator.hpp"
+#include "call/request_pool.hpp"
+#include "call/service.hpp"
 #include "os/refusal_log.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/receipt.hpp"
+#include "remote/login.hpp"
+#include "remote/peer/bootstrap.hpp"
+#include "remote/peer/joining.hpp"
+#include "remote/peer/peer_authenticator.hpp"
 
 namespace peerq::remote {
 

@@ -28,7 +28,7 @@ struct Task {
 };
 
 struct Launch {
-  /// Library for LD_PRELOAD by its name in tests/preload; empty = none.
+  /// Library for LD_PRELOAD by its name in tests/harness/preload; empty = none.
   std::string preload = {};
   std::map<std::string, std::string> environment = {};
   /// The file that receives the child's stdout and stderr; empty = discarded.

@@ -1,7 +1,7 @@
 #pragma once
 // The trace of a recorded process: what it did to the files below one directory, in the order in which it was
-// done. Written by tests/preload/record.cpp, read by trace.cpp. One machine, one build: no portability, no
-// version.
+// done. Written by tests/harness/preload/record.cpp, read by trace.cpp. One machine, one build: no
+// portability, no version.
 //
 //   record = TraceHeader | path (path_size) | second path or data (data_size)
 //

@@ -1,9 +1,9 @@
 #pragma once
-// Fuzz targets, used by the fuzzers (tests/fuzz), corpus replays and tests that corrupt valid input. Each
-// accepts any input and aborts the process on a failure.
+// Fuzz targets, used by the fuzzers (tests/properties/fuzz), corpus replays and tests that corrupt valid
+// input. Each accepts any input and aborts the process on a failure.
 //
 // Every decoder of untrusted bytes needs a target. Those of the SQS parsers are in
-// tests/http/sqs_protocol/fuzz_targets.hpp, and the HTTP tests replay their inputs.
+// tests/interfaces/http/sqs_protocol/fuzz_targets.hpp, and the HTTP tests replay their inputs.
 
 #include <array>
 #include <cstddef>
@@ -30,7 +30,7 @@ void fuzz_runs(Bytes input);
 void fuzz_journal(Bytes input);
 
 struct FuzzTarget {
-  /// Also the name of its folder in tests/fuzz/corpus.
+  /// Also the name of its folder in tests/properties/fuzz/corpus.
   std::string_view name;
   void (*run)(Bytes input);
   /// The maximum size of a generated input, in bytes.

@@ -29,7 +29,7 @@
 #include <string_view>
 #include <vector>
 
-#include "../harness/crash/trace_format.hpp"
+#include "../crash/trace_format.hpp"
 
 #define PEERQ_EXPORT extern "C" __attribute__((visibility("default")))
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "adapters/replication/configuration.hpp"
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::test {
 

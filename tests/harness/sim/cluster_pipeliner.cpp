@@ -6,8 +6,8 @@
 #include <array>
 #include <utility>
 
+#include "call/batches.hpp"
 #include "harness/history/body.hpp"
-#include "node/call/batches.hpp"
 
 namespace peerq::test {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "api/queue/outgoing.hpp"
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/queue.hpp"
 
 namespace peerq::test {

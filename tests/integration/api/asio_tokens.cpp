@@ -1,5 +1,6 @@
 // The forms of the Asio calls: default options, default tokens, typed values and time limits.
-// tests/platforms/other_boost.sh builds this file alone, against an installed peerq and the newest Boost.
+// tests/release/platforms/other_boost.sh builds this file alone, against an installed peerq and the newest
+// Boost.
 
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/bind_executor.hpp>

@@ -1,5 +1,5 @@
 // Follows each row of the table of queue options through the C++ API, the wire and the disk. The tool, C and
-// Python are in tests/python/test_queue_options.py.
+// Python are in tests/interfaces/python/test_queue_options.py.
 
 #include "peerq/base/queue_option_table.hpp"
 

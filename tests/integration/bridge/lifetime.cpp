@@ -12,9 +12,9 @@
 #include <utility>
 
 #include "adapters/security/body_digest.hpp"
-#include "api/bridge/attempts.hpp"
-#include "api/bridge/pump.hpp"
 #include "api/monitoring/bridge_reports.hpp"
+#include "bridge/attempts.hpp"
+#include "bridge/pump.hpp"
 #include "integration/bridge/ends.hpp"
 #include "integration/support/child_process.hpp"
 #include "integration/support/queues.hpp"

@@ -7,8 +7,8 @@
 #include <span>
 #include <utility>
 
-#include "api/bridge/destination.hpp"
 #include "api/queue/send.hpp"
+#include "bridge/destination.hpp"
 #include "integration/bridge/ends.hpp"
 #include "integration/support/awaited.hpp"
 

@@ -1,5 +1,5 @@
-// A cluster's credentials file, through the C++ interface. tests/tool/credentials.sh covers the tool, and
-// tests/deployment/examples.py peers on separate networks.
+// A cluster's credentials file, through the C++ interface. tests/interfaces/tool/credentials.sh covers the
+// tool, and tests/release/deployment/examples.py peers on separate networks.
 
 #include <openssl/pem.h>
 #include <openssl/ssl.h>

@@ -12,9 +12,9 @@
 #include <thread>
 #include <vector>
 
-#include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
+#include "remote/peer/peer_certificate.hpp"
 #include "support/eventually.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/temporary_directory.hpp"

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "call/request.hpp"
 #include "harness/sim/virtual_spread_node.hpp"
-#include "node/call/request.hpp"
 #include "support/sandbox.hpp"
 #include "support/temporary_directory.hpp"
 

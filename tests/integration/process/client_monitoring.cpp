@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "api/node_state.hpp"
+#include "call/guard/adapters.hpp"
 #include "integration/support/shared_scene.hpp"
-#include "node/call/guard/adapters.hpp"
 #include "peerq/server.hpp"
 #include "support/net/fake_peer_service.hpp"
 

@@ -1,5 +1,5 @@
-// An exception on any thread leaves a node working or failed, never hung. tests/allocations tries the failure
-// of each allocation.
+// An exception on any thread leaves a node working or failed, never hung. tests/properties/allocations tries
+// the failure of each allocation.
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>

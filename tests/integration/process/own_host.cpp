@@ -22,11 +22,11 @@
 #include <vector>
 
 #include "adapters/runtime/thread_pool.hpp"
+#include "call/batches.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "integration/support/awaited.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/shared_scene.hpp"
-#include "node/call/batches.hpp"
-#include "node/call/guard/exception_guard.hpp"
 #include "peerq/peerq.hpp"
 
 namespace peerq::test::shared_directory {

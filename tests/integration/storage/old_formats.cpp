@@ -1,4 +1,5 @@
-// The upgrade from the oldest format. tests/compatibility checks the content of each release's directories.
+// The upgrade from the oldest format. tests/release/compatibility checks the content of each release's
+// directories.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

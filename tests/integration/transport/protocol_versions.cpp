@@ -9,9 +9,9 @@
 #include "adapters/wire/protocol.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/recorder.hpp"
-#include "node/remote/forwarding.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "remote/forwarding.hpp"
 #include "support/joined.hpp"
 #include "unit/adapters/wire/golden.hpp"
 

@@ -1,5 +1,5 @@
 // Behaviour specific to TCP: host names, multiple addresses, silent connections and file descriptors. The
-// rest is in tests/conformance/transport_tcp.cpp.
+// rest is in tests/properties/conformance/transport_tcp.cpp.
 #include "peerq/transports/tcp.hpp"
 
 #include <arpa/inet.h>

@@ -1,5 +1,5 @@
 // The connections that TLS must reject, and the error on each side. The rest is in
-// tests/conformance/transport_tls.cpp.
+// tests/properties/conformance/transport_tls.cpp.
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>

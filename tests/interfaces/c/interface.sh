@@ -9,7 +9,7 @@
 #   koffi LIBRARY DIRECTORY  so does Node.js with koffi, which is installed in DIRECTORY
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-source_dir=$here/../..
+source_dir=$here/../../..
 header=$source_dir/include/peerq.h
 soname=libpeerq_c.so.1
 compare="abidiff --no-added-syms --no-architecture"

@@ -38,7 +38,7 @@ endforeach()
 # Further arguments are labels.
 function(peerq_conda_python_test name environment part)
   add_test(NAME "conda-forge: ${name}" COMMAND "${CMAKE_CURRENT_BINARY_DIR}/conda/${environment}/bin/python"
-    -B -E -s "${PROJECT_SOURCE_DIR}/tests/python/test_${part}.py")
+    -B -E -s "${PROJECT_SOURCE_DIR}/tests/interfaces/python/test_${part}.py")
   set(variables "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>" "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>"
     PYTHONNOUSERSITE=1)
   set(labels matrix ${ARGN})
@@ -71,7 +71,7 @@ peerq_conda_test("opentofu without --sqs-accept-unenforced" opentofu opentofu.py
 
 # The programs of test_readme.py are taken from the guide's text.
 set(readme "${CMAKE_CURRENT_BINARY_DIR}/readme")
-set(extract "${PROJECT_SOURCE_DIR}/tests/packaging/readme/extract.awk")
+set(extract "${PROJECT_SOURCE_DIR}/tests/release/packaging/readme/extract.awk")
 add_custom_command(OUTPUT "${readme}/consumer.cpp" "${readme}/producer.py"
   COMMAND awk -v "directory=${readme}" -f "${extract}" "${PROJECT_SOURCE_DIR}/docs/manual/guide/clients.md"
   DEPENDS "${PROJECT_SOURCE_DIR}/docs/manual/guide/clients.md" "${extract}" VERBATIM)

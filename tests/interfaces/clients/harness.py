@@ -22,7 +22,7 @@ import botocore.awsrequest
 import botocore.config
 import botocore.credentials
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
+SOURCE = pathlib.Path(__file__).resolve().parents[3]
 sys.path.append(str(SOURCE / "tests/harness"))
 
 from rig import PATIENCE, Cluster, Rig, json_lines, request, run, wait_until  # noqa: E402, F401

@@ -15,7 +15,7 @@ PASSWORD = "a password: with a colon"
 
 def program(name):
     """Looks where ./run unpacks Prometheus, beside the build tree, and then on the path."""
-    tree = pathlib.Path(os.environ["PEERQ_TEST_BUILD_DIR"]).parents[1]
+    tree = pathlib.Path(os.environ["PEERQ_TEST_BUILD_DIR"]).parents[2]
     found = shutil.which(name, path=tree.parent / "prometheus/usr/bin") or shutil.which(name)
     assert found, f"{name} is missing; ./run test --all unpacks it"
     return found

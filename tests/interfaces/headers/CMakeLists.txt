@@ -61,10 +61,10 @@ endif()
 # Sources that only other configurations and projects build. This target puts them into
 # compile_commands.json, and so under clang-tidy.
 file(GLOB other_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/lib/adapters/*/disabled/*.cpp"
-  "${PROJECT_SOURCE_DIR}/transports/*/disabled/*.cpp" "${PROJECT_SOURCE_DIR}/tests/packaging/*/*.cpp"
-  "${PROJECT_SOURCE_DIR}/tests/fuzz/*.cpp" "${PROJECT_SOURCE_DIR}/tests/platforms/*/*.cpp"
-  "${PROJECT_SOURCE_DIR}/tests/python/*.cpp" "${PROJECT_SOURCE_DIR}/tests/ways/*.cpp"
-  "${PROJECT_SOURCE_DIR}/tests/ways/*.c")
+  "${PROJECT_SOURCE_DIR}/transports/*/disabled/*.cpp" "${PROJECT_SOURCE_DIR}/tests/release/packaging/*/*.cpp"
+  "${PROJECT_SOURCE_DIR}/tests/properties/fuzz/*.cpp" "${PROJECT_SOURCE_DIR}/tests/release/platforms/*/*.cpp"
+  "${PROJECT_SOURCE_DIR}/tests/interfaces/python/*.cpp" "${PROJECT_SOURCE_DIR}/tests/interfaces/ways/*.cpp"
+  "${PROJECT_SOURCE_DIR}/tests/interfaces/ways/*.c")
 add_library(peerq_other_sources OBJECT EXCLUDE_FROM_ALL ${other_sources})
 peerq_target(peerq_other_sources)
 target_link_libraries(peerq_other_sources PRIVATE peerq_test_support)

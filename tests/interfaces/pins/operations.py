@@ -188,7 +188,8 @@ def main(include: Path, tool: str) -> None:
     for entry in table.values():
         problems += false_claims(entry.get("reason", ""), c.names | python.names, tool)
     if problems:
-        sys.exit("\n".join([*problems, "Add the operation, or correct tests/interface/operations.ini."]))
+        sys.exit("\n".join([*problems,
+                            "Add the operation, or correct tests/interfaces/pins/operations.ini."]))
     assert len(list(false_claims("`peerq user unknown`, `peerq_unknown`", c.names, tool))) == 2
     for binding in (c, python):
         check_detection(binding, operations)

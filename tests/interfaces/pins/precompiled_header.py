@@ -9,7 +9,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-GUIDE = Path(__file__).resolve().parents[2] / "docs/manual/guide/asio.md"
+GUIDE = Path(__file__).resolve().parents[3] / "docs/manual/guide/asio.md"
 HEADER = """#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/experimental/awaitable_operators.hpp>

@@ -246,7 +246,7 @@ def count_calls():
         count += 1
         return result
 
-    header = (Path(__file__).parents[2] / "include/peerq.h").read_text()
+    header = (Path(__file__).parents[3] / "include/peerq.h").read_text()
     for name in re.findall(r"^int (peerq_\w+)\([^)]*peerq_error\*\* error\)", header, re.M):
         getattr(library, name).errcheck = counted
     signals.heartbeat_sent.connect(lambda **_: note(f"calls {count}"), weak=False)

@@ -1,7 +1,7 @@
 """What the tests of the Python package share. They use unittest, so a script takes its arguments.
 
 PEERQ_LIBRARY names the C library, PEERQ_TEST_TOOL the tool, and PEERQ_TEST_CONSUMER the program of
-consumer.cpp. PEERQ_TEST_SYNC_CONTROL names the library of tests/preload/sync_control.c.
+consumer.cpp. PEERQ_TEST_SYNC_CONTROL names the library of tests/harness/preload/sync_control.c.
 With PEERQ_TEST_LONG, the tests that repeat something do so many more times.
 """
 
@@ -14,7 +14,7 @@ import textwrap
 import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 TOOL = os.environ.get("PEERQ_TEST_TOOL", "")  # The test of a given wheel has neither it nor the library.
 IS_LONG = bool(os.environ.get("PEERQ_TEST_LONG"))
 

@@ -2,7 +2,7 @@
 # Tests peerq bridge, and the bridges of peerq serve. Usage: bridge.sh PEERQ STEP
 # steps: mistakes offline_start login unfit_target exec_input exec_verdicts exec_failures exec_signals
 # steps: configuration bad_configuration wait_for_source curl_recipe
-device_page=$(realpath "$(dirname "$0")/../../docs/manual/forwarding/devices.md")
+device_page=$(realpath "$(dirname "$0")/../../../docs/manual/forwarding/devices.md")
 . "$(dirname "$0")/common.sh"
 
 hub=shm://$work/hub

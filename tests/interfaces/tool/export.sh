@@ -3,7 +3,8 @@
 # steps: export_round_trip import_mistakes import_limits export_volume
 # steps: failures_kept redriven_stay_live spread_sources import_rights refused_first long_lines
 # steps: memory_queues memory_among_many earlier_declarations check_agrees moving_messages
-# To measure a large transfer: PEERQ_EXPORT_MESSAGES=1000000 tests/tool/export.sh "$PWD/PEERQ" export_volume
+# To measure a large transfer:
+#   PEERQ_EXPORT_MESSAGES=1000000 tests/interfaces/tool/export.sh "$PWD/PEERQ" export_volume
 . "$(dirname "$0")/common.sh"
 
 header='{"type":"peerq-export","version":1}'

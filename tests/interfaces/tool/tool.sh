@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the tool's exit statuses and output. Usage: tool.sh PEERQ STEP
-# PEERQ_PRELOAD_FAIL names the library that makes a disk fail (tests/preload/fail.cpp), for `failure`.
+# PEERQ_PRELOAD_FAIL names the library that makes a disk fail (tests/harness/preload/fail.cpp), for `failure`.
 # steps: messages arguments writing full batches commands users other_user copies cluster cluster_address
 # steps: leaving replacing quorum removed_user old_copy full_peer forming failure pages
 . "$(dirname "$0")/common.sh"

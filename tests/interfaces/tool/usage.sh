@@ -22,7 +22,7 @@ help() {
 # Every command has an example of its own, all examples parse, and docs/manual/node/tool.md names every
 # command.
 examples() {
-  page=$(dirname "$script")/../../docs/manual/node/tool.md
+  page=$(dirname "$script")/../../../docs/manual/node/tool.md
   "$tool" man | sed -n 's/\\-/-/g; s/^\.SS peerq //p' >commands
   [ "$(wc -l <commands)" -gt 40 ] || fail "too few commands: $(cat commands)"
   while read -r command; do

@@ -15,7 +15,7 @@ peerq_docs_test("mistakes in a page are reported" mistakes)
 function(peerq_docs_program name page)
   set(programs "${CMAKE_CURRENT_BINARY_DIR}/programs")
   set(text "${PROJECT_SOURCE_DIR}/docs/manual/${page}")
-  set(extract "${PROJECT_SOURCE_DIR}/tests/packaging/readme/extract.awk")
+  set(extract "${PROJECT_SOURCE_DIR}/tests/release/packaging/readme/extract.awk")
   set(target peerq_docs_${name})
   file(MAKE_DIRECTORY "${programs}")
   add_custom_command(OUTPUT "${programs}/${name}.cpp"

@@ -83,7 +83,7 @@ def findings(tool, build_directory, step):
         yield from (f"docs/README.md: no link to {name}" for name in unlisted_pages(pages))
     for page in pages:
         name = page.path.relative_to(ROOT)
-        found = (run_script(page, tool, build_directory / "tests/docs/programs") if step == "run"
+        found = (run_script(page, tool, build_directory / "tests/project/docs/programs") if step == "run"
                  else [*check_links(page), *check_excerpts(page), *checker.check(page)])
         yield from (f"{name}:{line}: {message}" for line, message in found)
 

@@ -142,7 +142,8 @@ class CommandChecker:
         """Checks part of a command, such as `--wait 10m` or `drain PEER --end`."""
         known = {option for entry in self.helps.values() for option in entry.options}
         if span.startswith("--"):
-            others = text_of("run", "benchmarks/main.cpp", "tools/demo/main.cpp", "tests/soak/**/*.cpp",
+            others = text_of("run", "benchmarks/main.cpp", "tools/demo/main.cpp",
+                             "tests/properties/soak/**/*.cpp",
                              "lib/bindings/python/peerq/__main__.py")
             known |= {*LONG_OPTION.findall(others), "--prefix"}  # of cmake --install
         for option in LONG_OPTION.findall(span):
@@ -231,12 +232,14 @@ class CommandChecker:
         """Returns the source text of a test, soak or benchmark program."""
         name = re.sub(r"^(peerq|soak)_", "", program)
         if program.startswith("soak_"):
-            sources = text_of(f"tests/soak/{name}.cpp", f"tests/soak/{name}/*.cpp", f"tests/{name}/*.cpp")
+            sources = text_of(f"tests/properties/soak/{name}.cpp", f"tests/properties/soak/{name}/*.cpp",
+                              f"tests/properties/{name}/*.cpp")
         elif program == "peerq_bench":
             sources = text_of("benchmarks/main.cpp")
         elif name.startswith("bench_"):
             sources = text_of(f"benchmarks/programs/{name.removeprefix('bench_')}.cpp")
         else:
-            sources = text_of(f"tests/{name}/**/*.cpp", f"benchmarks/{name}/*.cpp")
+            sources = text_of(f"tests/{name}/**/*.cpp", f"tests/properties/{name}/**/*.cpp",
+                              f"benchmarks/{name}/*.cpp")
         require(sources, f"there is no program {program}")
         return sources

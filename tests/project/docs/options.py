@@ -53,7 +53,7 @@ LIMITS = {
         "zone": "up to peer_zone_size_max"},
     "ShardOptions": {"replicas_per_peer": "1 to shards_max"},
 }
-CONSTANT_FILES = ("include/peerq/base/limits.hpp", "lib/api/consumer/state.cpp", "lib/api/open/node.cpp",
+CONSTANT_FILES = ("include/peerq/base/limits.hpp", "lib/consumer/state.cpp", "lib/api/open/node.cpp",
                   "lib/api/open/peer.cpp", "transports/shm/layout.hpp")
 DAY = 86_400_000
 UNITS = {"ms": 1, "s": 1000, "seconds": 1000, "min": 60_000, "minutes": 60_000, "h": DAY // 24, "days": DAY,

@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 from urllib.parse import unquote
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 SHELL_LANGUAGES = {"sh", "bash", "shell", "console"}
 CODE_SPAN = re.compile(r"(`+)((?:(?!\n\n).)+?)\1", re.S)
 LINK = re.compile(r"\]\(<?([^)\s>]+)|^\[[^]]+\]: +(\S+)", re.M)

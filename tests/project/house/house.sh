@@ -58,6 +58,7 @@ layers_of() {
   put lib/node/loop/node.hpp '#include "peerq/base/ids.hpp"\n'
   put lib/api/node.cpp \
     '#include "adapters/storage/log.hpp"\n#include "node/loop/node.hpp"\n#include "peerq/queue.hpp"\n'
+  for module in bridge consumer remote repair; do put lib/$module/a.hpp ''; done
   put tests/unit/log.cpp '#include <lmdb.h>\n#include "adapters/storage/log.hpp"\n'
   put "$3" "$4"
   expect "$2" "$1" layers
@@ -73,8 +74,15 @@ test_layers() {
   layers_of 'other adapter' 1 lib/adapters/storage/bad.cpp '#include "../wire/codec.hpp"\n'
   layers_of 'lib/node/shard must not depend on lib/node/loop' 1 \
     lib/node/shard/bad.cpp '#include "node/loop/node.hpp"\n'
-  layers_of 'lib/node/remote must not depend on lib/node/loop' 1 \
-    lib/node/remote/bad.cpp '#include "node/loop/node.hpp"\n'
+  layers_of 'lib/remote must not depend on lib/node/loop' 1 \
+    lib/remote/bad.cpp '#include "node/loop/node.hpp"\n'
+  layers_of 'lib/call must not depend on lib/node/loop' 1 lib/call/bad.cpp '#include "node/loop/node.hpp"\n'
+  layers_of 'lib/node/loop must not depend on lib/remote' 1 lib/node/loop/bad.cpp '#include "remote/a.hpp"\n'
+  layers_of 'layer 4 includes' 1 lib/remote/bad.cpp '#include "consumer/a.hpp"\n'
+  layers_of 'lib/api must not depend on lib/bridge' 1 lib/api/bad.cpp '#include "bridge/a.hpp"\n'
+  layers_of 'lib/consumer must not depend on lib/repair' 1 lib/consumer/bad.cpp '#include "repair/a.hpp"\n'
+  layers_of 'lib/repair must not depend on lib/consumer' 1 lib/repair/bad.cpp '#include "consumer/a.hpp"\n'
+  layers_of '.' 0 lib/bridge/sound.cpp '#include "consumer/a.hpp"\n#include "remote/a.hpp"\n'
   layers_of 'ports only' 1 lib/node/loop/bad.cpp '#include "adapters/storage/log.hpp"\n'
   layers_of 'private' 1 include/peerq/bad.hpp '#include "node/loop/node.hpp"\n'
   layers_of 'only what is public' 1 examples/bad.cpp '#include "node/loop/node.hpp"\n'
@@ -133,7 +141,7 @@ symbols_of() {
   rm -f "$2"
   case $2 in *.a) ar rc "$2" library.o ;; *) "${CXX:-c++}" -shared -o "$2" library.o ;; esac
   status=0
-  "$source_dir/tests/house/symbols.sh" "./$2" >output || status=$?
+  "$source_dir/tests/project/house/symbols.sh" "./$2" >output || status=$?
   case $1-$status in passes-0 | fails-1) ;; *) fail "status $status for $2 with: $3" ;; esac
 }
 
@@ -391,7 +399,7 @@ test_soak() {
 }
 
 test_planted() {
-  put tests/soak/planted.txt 'one detect\ntwo detect
+  put tests/properties/soak/planted.txt 'one detect\ntwo detect
 three broken\nfour missing_program\nfive usage\nsix crash\neight unable\nnine abandons\nten detect
 ten finds\nraft_half detect\nraft_half finds\nraft_whole finds\nraft_whole finds\n'
   said='echo "detect: runs 5 violations 0 seed 1 seconds 1"'
@@ -429,18 +437,18 @@ copy_run() {
 # CI runs each quick soak once, and fails if one of them does.
 test_ci() {
   copy_run
-  (cd "$source_dir" && cp --parents .ci/run tests/soak/programs.txt "$work")
+  (cd "$source_dir" && cp --parents .ci/run tests/properties/soak/programs.txt "$work")
   echo 'with_mounts() { "$@"; }' >>tools/dev/tests.sh
   put tools/dev/check.sh ''
   program cmake 'exit 0'
-  for tree in dev asan tsan release/tests/cost; do
+  for tree in dev asan tsan release/tests/properties/cost; do
     put build/$tree/CTestTestfile.cmake "add_test($tree echo \"model naive: steps 1000000 entries 1\")\n"
   done
   program tools/dev/soak_one.sh '[ "$2" != "$FAILING" ]'
   ci() { env PATH="$work:$PATH" PEERQ_BUILD_DIR="$work/build" FAILING="$1" .ci/run; }
   expect 1 '^status 0$' status_of ci none
   ci none 2>&1 | sed -n 's/.*Test .*: soak \([a-z]*\) .*Passed.*/\1/p' | sort >ran
-  sed -n 's/^\([a-z]*\) .*| --[^|]*$/\1/p' tests/soak/programs.txt | sort | diff - ran ||
+  sed -n 's/^\([a-z]*\) .*| --[^|]*$/\1/p' tests/properties/soak/programs.txt | sort | diff - ran ||
     fail "CI does not run each quick soak once"
   for failing in sim kill; do expect 1 '^status 1$' status_of ci $failing; done
 }

@@ -10,7 +10,7 @@ import unittest
 from collections import Counter
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tools/dev"))
 sys.path.append(str(ROOT / "tests/harness"))
 import release_check  # noqa: E402
@@ -173,7 +173,7 @@ class Steps(unittest.TestCase):
     short_commands = "\n".join(step.command for step in short_steps)
 
     def test_each_soak_program_has_a_step_and_a_size(self):
-        folder = ROOT / "tests/soak"
+        folder = ROOT / "tests/properties/soak"
         programs = {path.stem for path in folder.iterdir() if path.suffix in ("", ".cpp", ".py")} | {"fuzz"}
         self.assertEqual(set(re.findall(r"^soak (\w+)", self.commands, re.M)), programs)
         sized = re.findall(r"^(\w+) *\|[^|]*\| --", (folder / "programs.txt").read_text(), re.M)

@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "adapters/runtime/thread_pool.hpp"
-#include "allocations/sweep.hpp"
+#include "properties/allocations/sweep.hpp"
 #include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 

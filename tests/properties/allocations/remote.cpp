@@ -2,10 +2,10 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-#include "allocations/sweep.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "properties/allocations/sweep.hpp"
 #include "transports/shm/outbox.hpp"
 
 namespace peerq::test {

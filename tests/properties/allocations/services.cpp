@@ -9,8 +9,8 @@
 #include <optional>
 #include <vector>
 
-#include "allocations/sweep.hpp"
 #include "peerq/bridge.hpp"
+#include "properties/allocations/sweep.hpp"
 #include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 #ifdef PEERQ_TEST_HTTP

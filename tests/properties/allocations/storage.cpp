@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "adapters/storage/lmdb/lmdb_environment.hpp"
-#include "allocations/sweep.hpp"
+#include "properties/allocations/sweep.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

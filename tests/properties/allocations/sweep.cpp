@@ -1,4 +1,4 @@
-#include "allocations/sweep.hpp"
+#include "properties/allocations/sweep.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>

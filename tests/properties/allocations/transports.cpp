@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "adapters/runtime/lane_executor.hpp"
-#include "allocations/sweep.hpp"
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "properties/allocations/sweep.hpp"
 #include "support/certificates.hpp"
 #include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"

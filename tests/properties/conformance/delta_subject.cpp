@@ -1,4 +1,4 @@
-#include "conformance/delta_subject.hpp"
+#include "properties/conformance/delta_subject.hpp"
 
 namespace peerq::conformance {
 

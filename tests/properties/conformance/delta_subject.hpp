@@ -8,7 +8,7 @@
 #include "adapters/storage/machines/shard_delta.hpp"
 #include "adapters/storage/state/state_store.hpp"
 #include "adapters/storage/tables/delta_budget.hpp"
-#include "conformance/tables_conformance.hpp"
+#include "properties/conformance/tables_conformance.hpp"
 
 namespace peerq::conformance {
 

@@ -1,4 +1,4 @@
-#include "conformance/log_conformance.hpp"
+#include "properties/conformance/log_conformance.hpp"
 
 #include <algorithm>
 #include <array>

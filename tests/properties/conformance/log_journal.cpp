@@ -2,9 +2,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
-#include "conformance/log_conformance.hpp"
-#include "conformance/seed.hpp"
 #include "harness/storage/journal_rig.hpp"
+#include "properties/conformance/log_conformance.hpp"
+#include "properties/conformance/seed.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::conformance {

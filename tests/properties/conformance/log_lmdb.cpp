@@ -4,8 +4,8 @@
 #include "adapters/storage/disk/disk_space.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/log/lmdb_log.hpp"
-#include "conformance/log_conformance.hpp"
-#include "conformance/seed.hpp"
+#include "properties/conformance/log_conformance.hpp"
+#include "properties/conformance/seed.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::conformance {

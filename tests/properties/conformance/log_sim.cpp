@@ -1,9 +1,9 @@
 // The log's conformance suite over the test kit's log.
 #include <catch2/catch_test_macros.hpp>
 
-#include "conformance/log_conformance.hpp"
-#include "conformance/seed.hpp"
 #include "peerq/testkit/disk.hpp"
+#include "properties/conformance/log_conformance.hpp"
+#include "properties/conformance/seed.hpp"
 
 namespace peerq::conformance {
 namespace {

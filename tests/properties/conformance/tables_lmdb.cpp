@@ -4,8 +4,8 @@
 #include "adapters/storage/disk/disk_space.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/state/lmdb_state.hpp"
-#include "conformance/delta_subject.hpp"
-#include "conformance/seed.hpp"
+#include "properties/conformance/delta_subject.hpp"
+#include "properties/conformance/seed.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::conformance {

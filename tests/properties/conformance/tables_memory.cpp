@@ -1,11 +1,11 @@
 // The tables' conformance suite over the tables in memory, and over the delta on the test kit's state store.
 #include <catch2/generators/catch_generators.hpp>
-#include "conformance/delta_subject.hpp"
+#include "properties/conformance/delta_subject.hpp"
 
 #include "adapters/storage/tables/memory_tables.hpp"
-#include "conformance/seed.hpp"
-#include "conformance/tables_conformance.hpp"
 #include "harness/storage/memory_state.hpp"
+#include "properties/conformance/seed.hpp"
+#include "properties/conformance/tables_conformance.hpp"
 
 namespace peerq::conformance {
 namespace {

@@ -1,6 +1,6 @@
 // The tables' conformance suite over the tests' own naive tables, which other tests take as the truth.
-#include "conformance/seed.hpp"
-#include "conformance/tables_conformance.hpp"
+#include "properties/conformance/seed.hpp"
+#include "properties/conformance/tables_conformance.hpp"
 #include "support/naive_tables.hpp"
 
 namespace peerq::conformance {

@@ -1,6 +1,6 @@
 // The transports' conformance suite inside one process.
-#include "conformance/transport_tests.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "properties/conformance/transport_tests.hpp"
 
 namespace peerq::conformance {
 namespace {

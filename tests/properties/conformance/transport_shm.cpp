@@ -1,8 +1,8 @@
 // The transports' conformance suite between two transport objects that share memory.
 #include <unistd.h>
 
-#include "conformance/transport_tests.hpp"
 #include "harness/shm/raw_side.hpp"
+#include "properties/conformance/transport_tests.hpp"
 #include "support/temporary_directory.hpp"
 #include "transports/shm/transport.hpp"
 

@@ -1,6 +1,6 @@
 // The transports' conformance suite over TCP.
-#include "conformance/transport_tests.hpp"
 #include "peerq/transports/tcp.hpp"
+#include "properties/conformance/transport_tests.hpp"
 #include "support/raw_socket.hpp"
 
 namespace peerq::conformance {

@@ -1,6 +1,6 @@
 // The transports' conformance suite over TLS, with certificates on both sides.
-#include "conformance/transport_tests.hpp"
 #include "peerq/transports/tcp.hpp"
+#include "properties/conformance/transport_tests.hpp"
 #include "support/certificates.hpp"
 #include "support/raw_socket.hpp"
 #include "support/temporary_directory.hpp"

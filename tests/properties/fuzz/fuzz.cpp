@@ -20,7 +20,7 @@
 #include "harness/crash/process.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "harness/fuzz/fuzz.hpp"
-#include "http/sqs_protocol/fuzz_targets.hpp"
+#include "interfaces/http/sqs_protocol/fuzz_targets.hpp"
 #include "support/joined.hpp"
 #include "support/paths.hpp"
 #include "support/temporary_directory.hpp"
@@ -97,7 +97,7 @@ int fuzz(const test::FuzzTarget& target, std::atomic<std::uint64_t>& count_of_in
                                     "-verbosity=0",
                                     fmt::format("-artifact_prefix={}/{}-", plan.directory, name),
                                     found,
-                                    test::source_dir() + "tests/fuzz/corpus/" + name};
+                                    test::source_dir() + "tests/properties/fuzz/corpus/" + name};
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());
   auto count = static_cast<int>(arguments.size());

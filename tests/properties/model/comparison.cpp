@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "harness/model/model_system.hpp"
-#include "model/model_test.hpp"
+#include "properties/model/model_test.hpp"
 
 namespace peerq::model {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "harness/model/catalog_run.hpp"
 #include "harness/model/systems.hpp"
-#include "model/model_test.hpp"
+#include "properties/model/model_test.hpp"
 #include "support/sanitized.hpp"
 
 namespace peerq::model {

@@ -3,7 +3,7 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include "harness/model/systems.hpp"
-#include "model/model_test.hpp"
+#include "properties/model/model_test.hpp"
 
 namespace peerq::model {
 namespace {

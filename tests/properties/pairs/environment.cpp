@@ -1,4 +1,4 @@
-#include "pairs/environment.hpp"
+#include "properties/pairs/environment.hpp"
 
 #include <thread>
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "pairs/features.hpp"
+#include "properties/pairs/features.hpp"
 
 namespace peerq::test::pairs {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "pairs/expectations.hpp"
+#include "properties/pairs/expectations.hpp"
 
 namespace peerq::test::pairs {
 namespace {

@@ -1,4 +1,4 @@
-#include "pairs/expectations.hpp"
+#include "properties/pairs/expectations.hpp"
 
 #include <fmt/format.h>
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "pairs/trial.hpp"
+#include "properties/pairs/trial.hpp"
 
 namespace peerq::test::pairs {
 

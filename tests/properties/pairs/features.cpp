@@ -1,4 +1,4 @@
-#include "pairs/features.hpp"
+#include "properties/pairs/features.hpp"
 
 #include <map>
 #include <stdexcept>

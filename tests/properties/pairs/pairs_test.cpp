@@ -10,7 +10,7 @@
 #include <random>
 #include <thread>
 
-#include "pairs/expectations.hpp"
+#include "properties/pairs/expectations.hpp"
 #include "support/environment.hpp"
 #include "support/paths.hpp"
 
@@ -89,7 +89,7 @@ std::vector<Verdict> check_all(std::vector<Combination> combinations, std::size_
 
 /// A pair that works today must not pass by being refused, so the refused ones are listed.
 void check_refusals(const std::vector<Verdict>& verdicts) {
-  std::ifstream file(source_dir() + "tests/pairs/refused.txt");
+  std::ifstream file(source_dir() + "tests/properties/pairs/refused.txt");
   std::set<std::string> listed;
   for (std::string line; std::getline(file, line);) listed.insert(line);
   for (const Verdict& verdict : verdicts) {

@@ -1,4 +1,4 @@
-#include "pairs/producers.hpp"
+#include "properties/pairs/producers.hpp"
 
 #include <algorithm>
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "pairs/environment.hpp"
+#include "properties/pairs/environment.hpp"
 
 namespace peerq::test::pairs {
 

@@ -1,10 +1,10 @@
-#include "pairs/trial.hpp"
+#include "properties/pairs/trial.hpp"
 
 #include <algorithm>
 #include <exception>
 
-#include "pairs/producers.hpp"
-#include "pairs/workers.hpp"
+#include "properties/pairs/producers.hpp"
+#include "properties/pairs/workers.hpp"
 
 namespace peerq::test::pairs {
 namespace {

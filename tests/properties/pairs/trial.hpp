@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "pairs/features.hpp"
+#include "properties/pairs/features.hpp"
 
 namespace peerq::test::pairs {
 

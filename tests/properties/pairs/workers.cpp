@@ -1,4 +1,4 @@
-#include "pairs/workers.hpp"
+#include "properties/pairs/workers.hpp"
 
 #include <atomic>
 #include <deque>

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "pairs/environment.hpp"
+#include "properties/pairs/environment.hpp"
 
 namespace peerq::test::pairs {
 

@@ -13,7 +13,7 @@ import time
 from functools import partial
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "harness"))
 
 from deploys import endings, service_name, standbys  # noqa: E402
 from deploys.hosting import FOUNDERS, Platform  # noqa: E402

@@ -23,9 +23,9 @@
 
 #include "adapters/storage/directory_lock.hpp"
 #include "api/node_state.hpp"
+#include "call/batches.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "integration/support/forked_process.hpp"
-#include "node/call/batches.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"

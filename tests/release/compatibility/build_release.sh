@@ -5,7 +5,7 @@
 set -eu
 release=$1
 here=$(cd "$(dirname "$0")" && pwd)
-root=$(cd "$here/../.." && pwd)
+root=$(cd "$here/../../.." && pwd)
 mkdir -p "$2"
 cd "$2"
 
@@ -23,7 +23,7 @@ if [ ! -e "unpacked-$release" ]; then
 fi
 rm -rf examples/compatibility
 cp -pR "$here/program" examples/compatibility
-(cd "$here/.." &&
+(cd "$here/../.." &&
   cp -p --parents harness/storage/rebuilt.hpp support/eventually.hpp "$OLDPWD/examples/compatibility")
 case $release in
   fba3c0e)

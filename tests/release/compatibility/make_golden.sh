@@ -7,7 +7,7 @@
 # build/released, which needs Boost.URL and Boost.JSON.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-root=$(cd "$here/../.." && pwd)
+root=$(cd "$here/../../.." && pwd)
 golden=$here/golden/${1:-} suffix=-${1:-} names='node cluster backup export'
 case ${1:-} in
   first) commit=fba3c0e golden=$here/golden suffix='' names='node cluster backup' ;;

@@ -22,12 +22,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "harness"))
 
 from rig import PATIENCE, Process, Rig, json_lines, repeating, run, status_of, wait_until  # noqa: E402
 from slow_link.network import SwitchedHost, add_switch, enter_sandbox  # noqa: E402
 
-PAGES = Path(__file__).resolve().parents[2] / "docs/manual/cluster"
+PAGES = Path(__file__).resolve().parents[3] / "docs/manual/cluster"
 PAGE = (PAGES / "deployment.md").read_text(encoding="utf-8")
 CLUSTER_PAGE = (PAGES / "cluster.md").read_text(encoding="utf-8")
 OWNER = ["--server", "shm:///var/lib/peerq/socket"]

@@ -13,7 +13,7 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "harness"))
 
 from rig import Cluster, Peer, Rig, repeating, run, wait_until  # noqa: E402
 

@@ -171,9 +171,9 @@ mkdir -p "$work/c"
 cp "$0" "$2" "$here/archive/own_libraries.cpp" "$here/installed/http_program.cpp" \
   "$here/installed/testkit_program.cpp" "$work"
 for page in README.md docs/manual/guide/threads.md docs/manual/guide/service.md; do
-  awk -v "directory=$work" -f "$here/readme/extract.awk" "$here/../../$page"
+  awk -v "directory=$work" -f "$here/readme/extract.awk" "$here/../../../$page"
 done
-awk -v "directory=$work/c" -f "$here/readme/extract.awk" "$here/../../docs/manual/interfaces/c.md"
+awk -v "directory=$work/c" -f "$here/readme/extract.awk" "$here/../../../docs/manual/interfaces/c.md"
 # Without their dependencies, which would replace the root's C++ runtime.
 micromamba create -q -y -p "$work/other" --no-deps --override-channels -c conda-forge fmt openssl lmdb
 "$bare_root" run "$root" env DEBIAN_FRONTEND=noninteractive sh -ec 'apt-get -qq update

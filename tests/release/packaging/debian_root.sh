@@ -87,7 +87,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$1" && pwd)
 mkdir -p "$root/check/program" "$root/check/c"
 cp "$0" "$2"/*.deb "$root/check"
-awk -v "directory=$root/check/program" -f "$here/readme/extract.awk" "$here/../../README.md"
-awk -v "directory=$root/check/c" -f "$here/readme/extract.awk" "$here/../../docs/manual/interfaces/c.md"
+awk -v "directory=$root/check/program" -f "$here/readme/extract.awk" "$here/../../../README.md"
+awk -v "directory=$root/check/c" -f "$here/readme/extract.awk" "$here/../../../docs/manual/interfaces/c.md"
 "$here/../platforms/bare_root.sh" run "$root" env DEBIAN_FRONTEND=noninteractive \
   sh /check/debian_root.sh --inside

@@ -1,6 +1,6 @@
 #!/bin/sh
 # How peerq finds its dependencies, and what it says when it cannot. Nothing is compiled or downloaded:
-# tests/platforms/without_libraries.sh builds the real sources.
+# tests/release/platforms/without_libraries.sh builds the real sources.
 # Usage: dependencies.sh SOURCE_DIR BUILD_DIR STEP
 set -eu
 source_dir=$1

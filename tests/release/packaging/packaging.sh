@@ -4,7 +4,7 @@ set -eu
 source_dir=$1
 build_dir=$2
 step=$3
-here=$source_dir/tests/packaging
+here=$source_dir/tests/release/packaging
 work=$build_dir/packaging
 scratch=$work/$step
 mkdir -p "$scratch"
@@ -77,7 +77,7 @@ c_program() {
   cd "$scratch"
   awk -v "directory=$scratch" -f "$here/readme/extract.awk" "$source_dir/docs/manual/interfaces/c.md"
   pc_dir=$(dirname "$(find "$work/prefix_$1" -name peerq-c.pc)")
-  "$source_dir/tests/c/interface.sh" exports "$pc_dir/../libpeerq_c.so"
+  "$source_dir/tests/interfaces/c/interface.sh" exports "$pc_dir/../libpeerq_c.so"
   for example in hello retry; do
     cc -std=c99 -Wall -Wextra -pedantic -Werror $example.c -o $example \
       $(PKG_CONFIG_PATH=$pc_dir pkg-config --cflags --libs peerq-c)
@@ -244,7 +244,7 @@ case $step in
   http_*) http_program "${step#http_}" ;;
   pkg_config_*) pkg_config "${step#pkg_config_}" ;;
   exported_names) # libpeerq_shm is empty, and c_program checks libpeerq_c
-    "$source_dir/tests/house/symbols.sh" $(find "$work/prefix_shared" -name 'libpeerq*.so' \
+    "$source_dir/tests/project/house/symbols.sh" $(find "$work/prefix_shared" -name 'libpeerq*.so' \
       ! -name libpeerq_shm.so ! -name libpeerq_c.so)
     ;;
   c_*) c_program "${step#c_}" ;;

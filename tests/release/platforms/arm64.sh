@@ -47,7 +47,7 @@ step_build() {
   cmake -G Ninja -S "$source_dir" -B "$work/arm64" --toolchain "$source_dir/cmake/aarch64-linux-gnu.cmake" \
     "-DCMAKE_SYSROOT=$sysroot" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O1 -DPEERQ_WITH_HTTP=ON \
     -DPEERQ_DOWNLOAD=OFF -DPEERQ_BUILD_EXAMPLES=OFF -DPEERQ_BUILD_BENCHMARKS=OFF \
-    "-DCMAKE_PROJECT_peerq_INCLUDE=$source_dir/tests/platforms/arm64_storage.cmake"
+    "-DCMAKE_PROJECT_peerq_INCLUDE=$source_dir/tests/release/platforms/arm64_storage.cmake"
   cmake --build "$work/arm64" -j "$jobs" -t peerq_unit peerq_conformance peerq_storage_tests tools/all \
     compatibility
   qemu-aarch64 "$work/arm64/bin/peerq" --version
@@ -76,7 +76,7 @@ step_tests() {
   run_tests bin/peerq_storage_tests
 }
 
-# run_on ARCHITECTURE DIRECTORY ARGUMENTS...: the program of tests/compatibility.
+# run_on ARCHITECTURE DIRECTORY ARGUMENTS...: the program of tests/release/compatibility.
 # Here a resource limit keeps the maps small. With -R, qemu searches page by page for room for each map, which
 # holds up the other threads for seconds, and the cluster loses its leader.
 run_on() (

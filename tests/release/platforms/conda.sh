@@ -5,7 +5,7 @@
 . "$(dirname "$0")/toolchain.sh"
 
 conda_environment -f "$source_dir/environment.yml"
-"$source_dir/tests/platforms/debian_sources.sh" "$work/sources"
+"$source_dir/tests/release/platforms/debian_sources.sh" "$work/sources"
 export PEERQ_RAFT_SOURCE="$work/sources/raft" PEERQ_LMDB_SOURCE="$work/sources/lmdb"
 export PEERQ_BUILD_DIR="$work/build"
 in_environment "$source_dir/run" test --full ${3:+"$3"}

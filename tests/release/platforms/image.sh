@@ -142,7 +142,7 @@ use_image() {
   server= && dns=
   trap 'kill -KILL $server $dns 2>/dev/null || true' EXIT
   ip link set lo up
-  python3 -B "$source_dir/tests/platforms/mock_dns.py" dns.peerq.test >"$scratch/dns" &
+  python3 -B "$source_dir/tests/release/platforms/mock_dns.py" dns.peerq.test >"$scratch/dns" &
   dns=$!
   until [ -s "$scratch/dns" ]; do kill -0 $dns && sleep 0.1; done
   echo "127.0.0.1 hosts.peerq.test" >"$root/etc/hosts"

@@ -11,7 +11,7 @@
 conda_environment clang clangxx libcxx-devel cmake ninja pkg-config capnproto cli11 fmt libboost-devel \
   libsodium 'lmdb<0.9.70' nlohmann_json openssl utfcpp xxhash catch2 rapidcheck aiosmtpd libcurl libpng \
   libuv zlib
-"$source_dir/tests/platforms/debian_sources.sh" "$work/sources"
+"$source_dir/tests/release/platforms/debian_sources.sh" "$work/sources"
 export PATH="$work/env/bin:$PATH" CC=clang CXX=clang++ CXXFLAGS=-stdlib=libc++
 
 # build_library SOURCE_PACKAGE CMAKE_ARGUMENTS...: installs it into $work/libraries, once.

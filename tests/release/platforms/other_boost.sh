@@ -9,7 +9,7 @@ source_dir=$(realpath "$1")
 mkdir -p "$2"
 cd "$2"
 work=$PWD
-here=$source_dir/tests/platforms
+here=$source_dir/tests/release/platforms
 
 fail() {
   echo "other_boost.sh: $*" >&2
@@ -38,7 +38,7 @@ cmake -G Ninja -S "$source_dir" -B peerq $unoptimized -DCMAKE_INSTALL_LIBDIR=lib
 cmake --build peerq
 cmake --install peerq --prefix "$work/prefix" >/dev/null
 # libpeerq_shm is empty, because that transport is part of the core.
-"$source_dir/tests/house/symbols.sh" $(find prefix/lib -name 'libpeerq*.a' ! -name libpeerq_shm.a)
+"$source_dir/tests/project/house/symbols.sh" $(find prefix/lib -name 'libpeerq*.a' ! -name libpeerq_shm.a)
 if nm -u prefix/lib/libpeerq.a | grep ' mdb_'; then fail "peerq would call the application's LMDB"; fi
 
 cmake -G Ninja -S "$here/other_boost" -B host $unoptimized "-DCMAKE_PREFIX_PATH=$work/prefix" \

@@ -8,7 +8,7 @@ set -eu
 source_dir=$(realpath "$1")
 mkdir -p "$2"
 work=$(realpath "$2")
-here=$source_dir/tests/platforms
+here=$source_dir/tests/release/platforms
 
 if [ "${PEERQ_OUTER_NAMESPACE:-}" = "" ]; then
   "$here/debian_sources.sh" "$work/sources"
@@ -63,7 +63,8 @@ commit_sources() {
 # from peerq to one of them aborts.
 write_project() {
   mkdir -p project
-  awk -v "directory=$work/project" -f "$source_dir/tests/packaging/readme/extract.awk" "$source_dir/README.md"
+  awk -v "directory=$work/project" -f "$source_dir/tests/release/packaging/readme/extract.awk" \
+    "$source_dir/README.md"
   cp "$here/without_libraries/CMakeLists.txt" "$source_dir/examples/cluster.cpp" project
   cat sources/lmdb/libraries/liblmdb/lmdb.h sources/raft/include/raft.h.in |
     grep -oE '\b(mdb|raft)_[a-z0-9_]+\(' | sort -u |

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "node/call/batches.hpp"
+#include "call/batches.hpp"
 #include "sim/scenario.hpp"
 
 namespace peerq::test {

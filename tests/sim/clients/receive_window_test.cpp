@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "api/consumer/receive_window.hpp"
+#include "consumer/receive_window.hpp"
 #include "peerq/peerq.hpp"
 #include "sim/node_rig.hpp"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "node/shard/change_guard.hpp"
 #include "sim/scenario.hpp"
 #include "support/net/simulated_server.hpp"

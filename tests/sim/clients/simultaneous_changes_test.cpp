@@ -14,7 +14,7 @@
 #include "adapters/wire/protocol.hpp"
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/topic.hpp"
 #include "support/net/simulated_server.hpp"
 

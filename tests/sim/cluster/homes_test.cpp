@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/completion.hpp"
-#include "node/call/forwarder.hpp"
+#include "call/completion.hpp"
+#include "call/forwarder.hpp"
 #include "peerq/peerq.hpp"
 #include "sim/scenario.hpp"
 

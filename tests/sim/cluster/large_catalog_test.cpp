@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "api/calls.hpp"
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 #include "node/shard/shard_runner.hpp"
 #include "peerq/node_access.hpp"
 #include "peerq/peerq.hpp"

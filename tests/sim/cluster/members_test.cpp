@@ -5,7 +5,7 @@
 #include <string>
 
 #include "adapters/replication/configuration.hpp"
-#include "node/call/forwarder.hpp"
+#include "call/forwarder.hpp"
 #include "sim/scenario.hpp"
 
 namespace peerq::test {

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
+#include "call/completion.hpp"
+#include "call/forwarder.hpp"
 #include "harness/sim/cluster_clients.hpp"
 #include "harness/sim/made_send.hpp"
-#include "node/call/completion.hpp"
-#include "node/call/forwarder.hpp"
 #include "node/loop/local_node.hpp"
 #include "sim/scenario.hpp"
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "node/call/joint_watch.hpp"
+#include "call/joint_watch.hpp"
 #include "sim/spread/three_parts.hpp"
 #include "support/heap_in_use.hpp"
 

@@ -1,5 +1,5 @@
 #include "support/net/client_stream.hpp"
-#include "node/remote/forwarding.hpp"
+#include "remote/forwarding.hpp"
 
 #include <algorithm>
 

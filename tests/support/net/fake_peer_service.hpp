@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/service.hpp"
+#include "call/service.hpp"
 
 namespace peerq::test {
 

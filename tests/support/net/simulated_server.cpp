@@ -11,8 +11,8 @@
 #include "adapters/wire/protocol.hpp"
 #include "api/node_state.hpp"
 #include "api/open/identification.hpp"
-#include "node/remote/client/client.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "remote/client/client.hpp"
 
 namespace peerq::test {
 

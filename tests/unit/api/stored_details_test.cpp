@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "api/node_state.hpp"
-#include "node/call/replies.hpp"
+#include "call/replies.hpp"
 #include "peerq/engine/queue/sessions.hpp"
 #include "peerq/testkit/node.hpp"
 

@@ -8,9 +8,9 @@
 
 #include "api/monitoring/audit_log.hpp"
 #include "api/node_state.hpp"
-#include "node/call/request.hpp"
-#include "node/remote/server/requests.hpp"
+#include "call/request.hpp"
 #include "peerq/testkit/node.hpp"
+#include "remote/server/requests.hpp"
 #include "unit/adapters/wire/command_variants.hpp"
 
 namespace peerq::test {

@@ -1,5 +1,5 @@
 // Which granted payloads are copied out of their log entry.
-#include "node/call/own_payloads.hpp"
+#include "call/own_payloads.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <string>

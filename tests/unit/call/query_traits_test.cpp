@@ -1,12 +1,12 @@
 // Who may make each query, and where it goes.
 
-#include "node/call/queries.hpp"
+#include "call/queries.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <type_traits>
 #include <variant>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 namespace {

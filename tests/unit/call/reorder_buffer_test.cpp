@@ -1,4 +1,4 @@
-#include "node/call/reorder_buffer.hpp"
+#include "call/reorder_buffer.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <vector>

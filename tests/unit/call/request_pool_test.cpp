@@ -1,6 +1,6 @@
 // The reuse of requests.
 
-#include "node/call/request_pool.hpp"
+#include "call/request_pool.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstddef>

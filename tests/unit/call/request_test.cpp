@@ -1,12 +1,12 @@
 // Requests and the components that carry them, tested without a node.
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 #include <vector>
 
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
 #include "node/scheduler/forward_queue.hpp"
 #include "node/scheduler/results.hpp"
 #include "node/shard/in_flight_log.hpp"

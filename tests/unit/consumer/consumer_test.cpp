@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "api/consumer/dispatch_order.hpp"
 #include "api/node_state.hpp"
+#include "consumer/dispatch_order.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/testkit/node.hpp"
 

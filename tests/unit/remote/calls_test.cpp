@@ -1,6 +1,6 @@
 // What a client makes of a server's answers.
 
-#include "node/remote/client/calls.hpp"
+#include "remote/client/calls.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <utility>

@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/client/call_dispatcher.hpp"
-#include "node/remote/client/connection_manager.hpp"
-#include "node/remote/forwarding.hpp"
 #include "peerq/testkit/clock.hpp"
 #include "peerq/testkit/entropy.hpp"
+#include "remote/client/call_dispatcher.hpp"
+#include "remote/client/connection_manager.hpp"
+#include "remote/forwarding.hpp"
 
 namespace peerq::remote {
 namespace {

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "node/remote/client/client_timer.hpp"
-#include "node/remote/client/connector.hpp"
-#include "node/remote/client/leader_locator.hpp"
-#include "node/remote/client/server_health.hpp"
+#include "remote/client/client_timer.hpp"
+#include "remote/client/connector.hpp"
+#include "remote/client/leader_locator.hpp"
+#include "remote/client/server_health.hpp"
 
 namespace peerq::remote {
 namespace {

@@ -13,7 +13,7 @@
 
 #include "adapters/wire/protocol.hpp"
 #include "api/node_state.hpp"
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
 #include "support/net/simulated_server.hpp"
 

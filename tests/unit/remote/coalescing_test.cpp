@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "adapters/wire/protocol.hpp"
-#include "node/call/batches.hpp"
-#include "node/remote/forwarding.hpp"
+#include "call/batches.hpp"
 #include "peerq/peerq.hpp"
+#include "remote/forwarding.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {

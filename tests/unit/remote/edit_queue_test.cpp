@@ -6,7 +6,7 @@
 #include <string>
 
 #include "api/node_state.hpp"
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
 #include "support/net/simulated_server.hpp"
 

@@ -1,6 +1,6 @@
 // The values that share a field of the protocol with another, as released peers and clients encode them.
 
-#include "node/remote/encodings.hpp"
+#include "remote/encodings.hpp"
 #include "node/shard/corrupt_messages.hpp"
 
 #include <catch2/catch_test_macros.hpp>

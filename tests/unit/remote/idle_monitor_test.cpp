@@ -1,6 +1,6 @@
 // When a server considers a connection dead, and when it pings.
 
-#include "node/remote/server/idle_monitor.hpp"
+#include "remote/server/idle_monitor.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>

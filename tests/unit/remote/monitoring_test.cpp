@@ -13,7 +13,7 @@
 #include "api/monitoring/reports.hpp"
 #include "api/node_state.hpp"
 #include "harness/sim/rig.hpp"
-#include "node/remote/forwarding.hpp"
+#include "remote/forwarding.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {

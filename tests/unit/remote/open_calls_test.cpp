@@ -1,6 +1,6 @@
 // What a server takes on for one client: at each bound and one past it.
 
-#include "node/remote/server/open_calls.hpp"
+#include "remote/server/open_calls.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>

@@ -7,8 +7,8 @@
 
 #include "adapters/security/credentials.hpp"
 #include "adapters/security/login_key.hpp"
-#include "node/remote/peer/peer_authenticator.hpp"
-#include "node/remote/server/server_context.hpp"
+#include "remote/peer/peer_authenticator.hpp"
+#include "remote/server/server_context.hpp"
 
 namespace peerq::remote {
 namespace {

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "adapters/wire/protocol.hpp"
-#include "node/remote/forwarding.hpp"
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "remote/forwarding.hpp"
 #include "support/net/wire.hpp"
 #include "support/test_peer.hpp"
 

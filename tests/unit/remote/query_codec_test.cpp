@@ -1,6 +1,6 @@
 // The fields of `Ask` and `Answer` in which each query travels, as released peers and clients encode it.
 
-#include "node/remote/query_codec.hpp"
+#include "remote/query_codec.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstddef>

@@ -11,14 +11,14 @@
 #include <vector>
 
 #include "adapters/wire/protocol.hpp"
-#include "node/remote/client/connection_manager.hpp"
-#include "node/remote/forwarding.hpp"
-#include "node/remote/peer/bootstrap.hpp"
-#include "node/remote/peer/known_peers.hpp"
 #include "peerq/testkit/clock.hpp"
 #include "peerq/testkit/entropy.hpp"
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "remote/client/connection_manager.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/peer/bootstrap.hpp"
+#include "remote/peer/known_peers.hpp"
 #include "support/net/wire.hpp"
 
 namespace peerq::remote {

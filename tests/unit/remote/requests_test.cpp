@@ -1,6 +1,6 @@
 // How a server converts calls to requests.
 
-#include "node/remote/server/requests.hpp"
+#include "remote/server/requests.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -19,10 +19,10 @@
 #include "adapters/security/receipt_sealer.hpp"
 #include "adapters/wire/codec.hpp"
 #include "adapters/wire/protocol.hpp"
-#include "node/remote/forwarding.hpp"
-#include "node/remote/server/server.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/testkit/simulation.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/server/server.hpp"
 #include "support/joined.hpp"
 
 namespace peerq::remote {

@@ -1,6 +1,6 @@
 // The server's clock as a client uses it.
 
-#include "node/remote/client/server_time.hpp"
+#include "remote/client/server_time.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -94,14 +94,14 @@ struct ItemReply {
 struct Reply {
   errc code = errc::ok;
   /// Names the field, limit or queue at fault, or is empty. A session stores the details of `QueueEngine`, so
-  /// their wording must not change; lib/node/call/replies.cpp rewords them for users.
+  /// their wording must not change; lib/call/replies.cpp rewords them for users.
   std::string detail;
   std::vector<ItemReply> items;
   std::vector<Grant> grants;
   /// A receive used up its skip budget: more may be deliverable in a later entry.
   bool skipped = false;
   /// Its meaning depends on the command. Only the accessors below and the codecs use it; the protocol's own
-  /// meanings are in lib/node/remote/encodings.hpp.
+  /// meanings are in lib/remote/encodings.hpp.
   std::uint64_t count = 0;
   /// Successful catalog commands: the queue's resulting configuration.
   std::optional<QueueConfig> config;

@@ -12,7 +12,7 @@
 #include <map>
 #include <memory>
 
-#include "node/call/snapshot_limits.hpp"
+#include "call/snapshot_limits.hpp"
 #include "node/cluster/cluster_members.hpp"
 #include "node/shard/shard_runner.hpp"
 

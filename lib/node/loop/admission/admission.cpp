@@ -8,9 +8,9 @@
 #include <variant>
 #include <vector>
 
-#include "node/call/content_ids.hpp"
-#include "node/call/inline.hpp"
-#include "node/call/replies.hpp"
+#include "call/content_ids.hpp"
+#include "call/inline.hpp"
+#include "call/replies.hpp"
 #include "node/loop/admission/table_queries.hpp"
 #include "node/shard/peer_versions.hpp"
 #include "node/shard/placement.hpp"

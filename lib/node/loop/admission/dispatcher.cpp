@@ -6,8 +6,8 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/inline.hpp"
-#include "node/call/replies.hpp"
+#include "call/inline.hpp"
+#include "call/replies.hpp"
 #include "node/loop/disk/backup_source.hpp"
 #include "node/shard/topic_rights.hpp"
 

@@ -11,7 +11,7 @@
 #include <memory>
 #include <set>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/catalog/access_barrier.hpp"
 #include "node/catalog/catalog_publisher.hpp"
 #include "node/catalog/catalog_requests.hpp"

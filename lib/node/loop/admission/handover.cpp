@@ -4,8 +4,8 @@
 #include <memory>
 #include <utility>
 
-#include "node/call/content_ids.hpp"
-#include "node/call/shard_errors.hpp"
+#include "call/content_ids.hpp"
+#include "call/shard_errors.hpp"
 #include "node/shard/configure_shard.hpp"
 #include "node/shard/outdated_routes.hpp"
 #include "peerq/base/plant.hpp"

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "node/call/reorder_buffer.hpp"
+#include "call/reorder_buffer.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/wording.hpp"

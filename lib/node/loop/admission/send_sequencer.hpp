@@ -29,7 +29,7 @@
 #include <optional>
 #include <vector>
 
-#include "node/call/reorder_buffer.hpp"
+#include "call/reorder_buffer.hpp"
 #include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <memory>
 
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 #include "node/loop/admission/session_keeper.hpp"
 #include "peerq/base/plant.hpp"
 

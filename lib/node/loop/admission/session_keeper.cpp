@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "node/call/replies.hpp"
+#include "call/replies.hpp"
 #include "peerq/engine/queue/sessions.hpp"
 
 namespace peerq::node {

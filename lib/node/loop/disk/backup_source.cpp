@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "node/call/tasks.hpp"
+#include "call/tasks.hpp"
 
 namespace peerq::node {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "node/call/meters.hpp"
+#include "call/meters.hpp"
 #include "peerq/base/plant.hpp"
 
 namespace peerq::node {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <bit>
 
-#include "node/call/split_duplicates.hpp"
+#include "call/split_duplicates.hpp"
 #include "node/routing/shard_monitor.hpp"
 #include "peerq/engine/commands/partition.hpp"
 

@@ -11,9 +11,9 @@
 #include <optional>
 #include <utility>
 
-#include "node/call/content_ids.hpp"
-#include "node/call/later_number.hpp"
-#include "node/call/retries.hpp"
+#include "call/content_ids.hpp"
+#include "call/later_number.hpp"
+#include "call/retries.hpp"
 #include "node/routing/parts/assignment.hpp"
 #include "node/routing/parts/generation_gate.hpp"
 #include "node/routing/parts/sticky_parts.hpp"

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/retries.hpp"
-#include "node/call/tasks.hpp"
+#include "call/retries.hpp"
+#include "call/tasks.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::routing {

@@ -5,10 +5,10 @@
 #include <string>
 #include <utility>
 
-#include "node/call/joint_watch.hpp"
-#include "node/call/reply_queues.hpp"
-#include "node/call/retries.hpp"
-#include "node/call/tasks.hpp"
+#include "call/joint_watch.hpp"
+#include "call/reply_queues.hpp"
+#include "call/retries.hpp"
+#include "call/tasks.hpp"
 #include "node/routing/parts/assignment.hpp"
 #include "node/routing/shard_monitor.hpp"
 #include "peerq/base/assert.hpp"

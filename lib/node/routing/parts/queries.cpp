@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "node/call/retries.hpp"
+#include "call/retries.hpp"
 #include "node/routing/parts/parts.hpp"
 #include "node/routing/shard_monitor.hpp"
 #include "peerq/base/queue_counters.hpp"

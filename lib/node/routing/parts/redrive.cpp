@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/redrive_filter.hpp"
-#include "node/call/reply_queues.hpp"
+#include "call/redrive_filter.hpp"
+#include "call/reply_queues.hpp"
 #include "node/routing/parts/parts.hpp"
 #include "peerq/engine/commands/empty_redrive.hpp"
 

@@ -1,6 +1,6 @@
 #include "node/routing/parts/sticky_parts.hpp"
 
-#include "node/call/coalescing.hpp"
+#include "call/coalescing.hpp"
 #include "node/routing/parts/assignment.hpp"
 #include "node/routing/shard_monitor.hpp"
 #include "peerq/engine/commands/partition.hpp"

@@ -12,8 +12,8 @@
 #include <string>
 #include <utility>
 
-#include "node/call/inline.hpp"
-#include "node/call/request.hpp"
+#include "call/inline.hpp"
+#include "call/request.hpp"
 #include "node/shard/intake/commit_delay.hpp"
 #include "node/shard/intake/pending.hpp"
 #include "node/shard/intake/queue_loads.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 
 namespace peerq::node {
 

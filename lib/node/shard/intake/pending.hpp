@@ -21,9 +21,9 @@
 #include <unordered_map>
 #include <utility>
 
-#include "node/call/gauge.hpp"
-#include "node/call/inline.hpp"
-#include "node/call/request.hpp"
+#include "call/gauge.hpp"
+#include "call/inline.hpp"
+#include "call/request.hpp"
 #include "node/shard/slot_queue.hpp"
 
 namespace peerq::node {

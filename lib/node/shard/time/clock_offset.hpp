@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "node/call/request.hpp"
+#include "call/request.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/reply.hpp"

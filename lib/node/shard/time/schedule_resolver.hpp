@@ -10,7 +10,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "node/call/inline.hpp"
+#include "call/inline.hpp"
 #include "node/shard/intake/intake.hpp"
 #include "node/shard/scans.hpp"
 

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "node/call/joint_watch.hpp"
+#include "call/joint_watch.hpp"
 
 namespace peerq::node {
 namespace {

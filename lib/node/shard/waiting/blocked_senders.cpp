@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/call/reorder_buffer.hpp"
+#include "call/reorder_buffer.hpp"
 #include "node/shard/full_queues.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/wording.hpp"

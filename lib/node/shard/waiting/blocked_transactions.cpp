@@ -15,7 +15,7 @@
 #include <bit>
 #include <chrono>
 
-#include "node/call/replies.hpp"
+#include "call/replies.hpp"
 #include "node/shard/full_queues.hpp"
 #include "node/shard/waiting/blocked_senders.hpp"
 #include "peerq/engine/wording.hpp"

@@ -20,7 +20,7 @@
 #include <deque>
 #include <map>
 
-#include "node/call/completion.hpp"
+#include "call/completion.hpp"
 #include "node/shard/rate_window.hpp"
 
 namespace peerq::node {

@@ -6,7 +6,7 @@
 #include "http/dashboard/sessions.hpp"
 #include "http/json.hpp"
 #include "http/login_throttle.hpp"
-#include "http/support/served_node.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "support/eventually.hpp"
 
 namespace peerq::test::dashboard_api {

@@ -6,7 +6,7 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include "http/sqs/actions/message_format.hpp"
-#include "http/support/served_node.hpp"
+#include "interfaces/http/support/served_node.hpp"
 
 namespace peerq::test::message_display {
 namespace {

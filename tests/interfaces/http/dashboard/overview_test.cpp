@@ -7,7 +7,7 @@
 #include "api/monitoring/monitor.hpp"
 #include "http/dashboard/health.hpp"
 #include "http/dashboard/overview.hpp"
-#include "http/support/served_node.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "peerq/dead_letter.hpp"
 #include "support/eventually.hpp"
 

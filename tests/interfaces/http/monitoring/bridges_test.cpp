@@ -6,7 +6,7 @@
 #include <string>
 
 #include "http/json.hpp"
-#include "http/support/served_node.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "peerq/bridge.hpp"
 #include "support/eventually.hpp"
 

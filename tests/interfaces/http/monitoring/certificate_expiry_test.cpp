@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
-#include "http/support/served_node.hpp"
 #include "integration/support/recorded_log.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
 #include "support/eventually.hpp"

@@ -6,7 +6,7 @@
 
 #include "http/encoding.hpp"
 #include "http/monitoring/exposition.hpp"
-#include "http/support/served_node.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "peerq/base/queue_counters.hpp"
 #include "support/eventually.hpp"
 

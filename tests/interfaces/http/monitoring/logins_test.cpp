@@ -8,10 +8,10 @@
 
 #include "http/encoding.hpp"
 #include "http/monitoring/basic_login.hpp"
-#include "http/support/served_node.hpp"
 #include "http/worker_pool.hpp"
 #include "integration/support/awaited.hpp"
 #include "integration/support/recorded_log.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 

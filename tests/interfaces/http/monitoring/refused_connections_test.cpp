@@ -3,7 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "http/support/served_node.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 

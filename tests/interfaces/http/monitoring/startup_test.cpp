@@ -2,7 +2,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-#include "http/support/served_node.hpp"
+#include "interfaces/http/support/served_node.hpp"
 
 namespace peerq::test {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "http/server/echo_server.hpp"
 #include "http/server/upload_table.hpp"
+#include "interfaces/http/server/echo_server.hpp"
 
 namespace peerq::test {
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "http/server/web_server.hpp"
-#include "http/support/served_node.hpp"
 #include "integration/support/recorded_log.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "support/eventually.hpp"
 
 namespace peerq::test {

@@ -4,8 +4,8 @@
 #include <future>
 #include <latch>
 
-#include "http/server/echo_server.hpp"
 #include "http/worker_pool.hpp"
+#include "interfaces/http/server/echo_server.hpp"
 
 namespace peerq::test {
 

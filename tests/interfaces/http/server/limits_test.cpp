@@ -5,7 +5,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <thread>
 
-#include "http/server/echo_server.hpp"
+#include "interfaces/http/server/echo_server.hpp"
 
 namespace peerq::test {
 

@@ -2,8 +2,8 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-#include "http/server/echo_server.hpp"
 #include "http/server/request_reader.hpp"
+#include "interfaces/http/server/echo_server.hpp"
 
 namespace peerq::test {
 

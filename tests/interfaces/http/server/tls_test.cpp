@@ -3,7 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 
-#include "http/server/echo_server.hpp"
+#include "interfaces/http/server/echo_server.hpp"
 #include "support/certificates.hpp"
 
 namespace peerq::test {

@@ -8,8 +8,8 @@
 #include "http/json.hpp"
 #include "http/sqs/actions/actions.hpp"
 #include "http/sqs/actions/errors.hpp"
-#include "http/support/served_node.hpp"
 #include "integration/spread/spread.hpp"
+#include "interfaces/http/support/served_node.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "support/eventually.hpp"
 

@@ -393,8 +393,8 @@ TEST_CASE("an SQS error has its type, its Query code and its side", "[sqs]") {
 TEST_CASE("the SQS fuzz targets accept their corpus and every prefix of it", "[sqs][fuzz]") {
   for (const FuzzTarget& target : sqs_fuzz_targets) {
     std::size_t count = 0;
-    for (const auto& file : std::filesystem::directory_iterator(source_dir() + "tests/fuzz/corpus/" +
-                                                                std::string(target.name))) {
+    for (const auto& file : std::filesystem::directory_iterator(
+             source_dir() + "tests/properties/fuzz/corpus/" + std::string(target.name))) {
       std::ifstream in(file.path(), std::ios::binary);
       const std::string input{std::istreambuf_iterator<char>(in), {}};
       for (std::size_t size = 0; size <= input.size(); ++size) target.run(as_bytes(input).first(size));

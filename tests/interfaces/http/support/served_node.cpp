@@ -1,4 +1,4 @@
-#include "http/support/served_node.hpp"
+#include "interfaces/http/support/served_node.hpp"
 
 #include <utility>
 

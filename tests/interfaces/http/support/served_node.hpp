@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "http/support/test_client.hpp"
+#include "interfaces/http/support/test_client.hpp"
 #include "peerq/http.hpp"
 #include "peerq/node.hpp"
 #include "support/temporary_directory.hpp"

@@ -1,4 +1,4 @@
-#include "http/support/test_client.hpp"
+#include "interfaces/http/support/test_client.hpp"
 #include "support/eventually.hpp"
 
 #include <arpa/inet.h>

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "compatibility/program/numbers.hpp"
 #include "harness/storage/rebuilt.hpp"
+#include "release/compatibility/program/numbers.hpp"
 #include "support/net/local_peers.hpp"
 
 namespace peerq::upgrade {

@@ -118,7 +118,7 @@ void run_directory_trials(const std::string& directory, const Version& released,
   run_format_trial(directory, released);
 }
 
-/// The programs that tests/compatibility/build_release.sh has built below `directory`.
+/// The programs that tests/release/compatibility/build_release.sh has built below `directory`.
 Version released_version(const std::string& directory, const std::string& commit) {
   const std::string programs =
       (std::filesystem::absolute(directory) / commit / "build/release/bin/").string();

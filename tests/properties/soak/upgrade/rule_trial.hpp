@@ -1,6 +1,6 @@
 #pragma once
-// Rules that depend on the entry version (tests/compatibility/program/corrected_rules.hpp). Their outcomes
-// must not depend on which version leads. All functions throw on a violation.
+// Rules that depend on the entry version (tests/release/compatibility/program/corrected_rules.hpp). Their
+// outcomes must not depend on which version leads. All functions throw on a violation.
 
 #include <string>
 #include <vector>

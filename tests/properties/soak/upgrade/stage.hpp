@@ -16,7 +16,7 @@ namespace peerq::upgrade {
 struct Version {
   std::string name;
   std::string tool;
-  /// tests/compatibility/program.
+  /// tests/release/compatibility/program.
   std::string client;
 };
 

@@ -2,7 +2,7 @@
 # script that ran it in that release, which is frozen with it. See docs/contributing/testing.md.
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
-set(frozen "${CMAKE_CURRENT_BINARY_DIR}/sources")
+set(frozen "${CMAKE_CURRENT_BINARY_DIR}/sources") # the paths below it are those of that release
 set(extracted "${CMAKE_CURRENT_BINARY_DIR}/readme") # test_readme.py looks there
 set(programs "${CMAKE_CURRENT_BINARY_DIR}/tests/docs/programs") # check_docs.py looks there
 set(inputs "${here}/sources.tar.gz" "${here}/corrections.patch")

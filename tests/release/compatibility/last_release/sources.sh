@@ -5,7 +5,7 @@
 #        sources.sh freeze COMMIT      write sources.tar.gz for a new release, and empty corrections.patch
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-root=$(cd "$here/../../.." && pwd)
+root=$(cd "$here/../../../.." && pwd)
 case $#:${1:-} in
   2:unpack)
     mkdir "$2"
@@ -23,10 +23,11 @@ case $#:${1:-} in
     ;;
   2:freeze)
     git -C "$root" archive -9 -o "$here/sources.tar.gz" "$2" README.md docs/manual examples \
-      ':(glob)include/peerq/*.hpp' tests/docs tests/packaging/readme/extract.awk tests/harness/rig.py \
-      tests/python/support.py tests/python/celery_project.py tests/python/test_celery.py \
-      'tests/python/test_*manual.py' tests/python/test_worker_examples.py tests/clients/harness.py \
-      tests/clients/test_readme.py
+      ':(glob)include/peerq/*.hpp' tests/project/docs tests/release/packaging/readme/extract.awk \
+      tests/harness/rig.py tests/interfaces/python/support.py tests/interfaces/python/celery_project.py \
+      tests/interfaces/python/test_celery.py 'tests/interfaces/python/test_*manual.py' \
+      tests/interfaces/python/test_worker_examples.py tests/interfaces/clients/harness.py \
+      tests/interfaces/clients/test_readme.py
     : >"$here/corrections.patch"
     ;;
   *) echo "usage: sources.sh unpack DIRECTORY | save DIRECTORY | freeze COMMIT" >&2 && exit 2 ;;

@@ -8,8 +8,8 @@ from conan.errors import ConanException
 from conan.tools.build import can_run
 from conan.tools.cmake import CMake, CMakeToolchain, cmake_layout
 
-ROOT = Path(__file__).resolve().parents[3]
-EXTRACT = ROOT / "tests/packaging/readme/extract.awk"
+ROOT = Path(__file__).resolve().parents[4]
+EXTRACT = ROOT / "tests/release/packaging/readme/extract.awk"
 
 
 class FirstProgram(ConanFile):

@@ -1,4 +1,4 @@
-# The programs in README.md and docs/; see page.sh. tests/docs checks links and shell commands.
+# The programs in README.md and docs/; see page.sh. tests/project/docs checks links and shell commands.
 function(peerq_page_test name step)
   add_test(NAME "packaging: ${name}"
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/page.sh" "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}" ${step})

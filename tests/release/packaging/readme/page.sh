@@ -9,7 +9,7 @@ set -eu
 source_dir=$1
 build_dir=$2
 step=$3
-here=$source_dir/tests/packaging/readme
+here=$source_dir/tests/release/packaging/readme
 scratch=$build_dir/packaging/page_$step
 rm -rf "$scratch"
 mkdir -p "$scratch/project" "$scratch/run"
@@ -33,7 +33,7 @@ same_lines() {
 
 case $step in
   guide)
-    python3 -B "$source_dir/tests/docs/guide.py" "$scratch/project"
+    python3 -B "$source_dir/tests/project/docs/guide.py" "$scratch/project"
     build_and_run "$scratch/project" guide "guide: every example ran"
     ;;
   standalone)

@@ -13,6 +13,6 @@ add_executable(host host.cpp)
 target_link_libraries(host PRIVATE peerq::peerq peerq::http nlohmann_json::nlohmann_json "${HOST_LMDB}")
 
 find_package(Catch2 3 REQUIRED CONFIG)
-add_executable(asio_tokens ../../integration/api/asio_tokens.cpp)
-target_include_directories(asio_tokens PRIVATE ../..)
+add_executable(asio_tokens ../../../integration/api/asio_tokens.cpp)
+target_include_directories(asio_tokens PRIVATE ../../..)
 target_link_libraries(asio_tokens PRIVATE peerq::peerq Catch2::Catch2WithMain)

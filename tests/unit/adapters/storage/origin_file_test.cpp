@@ -6,7 +6,7 @@
 #include <string>
 
 #include "adapters/storage/disk/files.hpp"
-#include "node/remote/peer/known_peers.hpp"
+#include "remote/peer/known_peers.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

@@ -7,8 +7,8 @@
 #include "adapters/storage/backup/copy_file.hpp"
 #include "adapters/storage/inspect/table_reader.hpp"
 #include "adapters/storage/integrity/page_guard.hpp"
-#include "conformance/seed.hpp"
 #include "harness/storage/lmdb_workload.hpp"
+#include "properties/conformance/seed.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::storage {

@@ -14,8 +14,8 @@ namespace peerq::test {
 TEST_CASE("the fuzzers' corpus does no harm", "[fuzz]") {
   for (const FuzzTarget& target : fuzz_targets) {
     std::size_t count = 0;
-    for (const auto& file : std::filesystem::directory_iterator(source_dir() + "tests/fuzz/corpus/" +
-                                                                std::string(target.name))) {
+    for (const auto& file : std::filesystem::directory_iterator(
+             source_dir() + "tests/properties/fuzz/corpus/" + std::string(target.name))) {
       std::ifstream in(file.path(), std::ios::binary);
       const std::string input{std::istreambuf_iterator<char>(in), {}};
       target.run(as_bytes(input));

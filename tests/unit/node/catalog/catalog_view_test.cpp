@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "call/reply_queues.hpp"
 #include "harness/sim/bare_shards.hpp"
-#include "node/call/reply_queues.hpp"
 #include "node/catalog/catalog_publisher.hpp"
 #include "node/shard/access_control.hpp"
 #include "node/shard/placement.hpp"

@@ -13,8 +13,8 @@
 #include <variant>
 #include <vector>
 
+#include "call/snapshot_limits.hpp"
 #include "harness/sim/bare_shards.hpp"
-#include "node/call/snapshot_limits.hpp"
 #include "node/cluster/snapshots/shard_repair.hpp"
 #include "node/cluster/snapshots/snapshot_protocol.hpp"
 #include "node/cluster/snapshots/snapshot_receiver.hpp"

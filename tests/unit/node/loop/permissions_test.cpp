@@ -6,7 +6,7 @@
 #include <map>
 
 #include "api/node_state.hpp"
-#include "node/call/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
 

@@ -13,7 +13,7 @@
 #include "adapters/storage/tables/delta_budget.hpp"
 #include "harness/sim/bare_shards.hpp"
 #include "harness/sim/virtual_spread_node.hpp"
-#include "node/remote/client/call_table.hpp"
+#include "remote/client/call_table.hpp"
 
 namespace peerq::test {
 namespace {

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "call/reply_queues.hpp"
 #include "harness/sim/bare_shards.hpp"
-#include "node/call/reply_queues.hpp"
 #include "node/catalog/catalog_requests.hpp"
 #include "node/catalog/queue_configurator.hpp"
 #include "node/shard/message_mover.hpp"
