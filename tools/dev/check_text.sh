@@ -24,8 +24,8 @@ limit_words() {
   [ "$words" -le "$3" ] || echo "$2: $words words, the limit is $3; remove a repeat or a topic"
 }
 limit_words '^(docs/manual/.*|README|docs/README|CHANGELOG|SECURITY|benchmarks/RESULTS)\.md$' \
-  "the manual" 56000
-limit_words '\.md$' "all Markdown files" 95000
+  "the manual" 50000
+limit_words '\.md$' "all Markdown files" 91500
 
 # The brackets keep this file from matching its own patterns.
 search "$code" "unfinished work is left as a comment" -w '[T]ODO|[F]IXME|[X]XX|[H]ACK'

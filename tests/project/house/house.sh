@@ -170,9 +170,9 @@ words_of() {
 }
 
 test_text() {
-  words_of . 0 56000 39000
-  words_of '^the manual: 56001 words, the limit is 56000' 1 56001 0
-  words_of '^all Markdown files: 95001 words, the limit is 95000' 1 56000 39001
+  words_of . 0 50000 41500
+  words_of '^the manual: 50001 words, the limit is 50000' 1 50001 0
+  words_of '^all Markdown files: 91501 words, the limit is 91500' 1 50000 41501
   for file in lib/a.cpp include/peerq/a.hpp tests/b.cpp; do
     text_of . 0 $file "$(seq 1000)\n"
     text_of 'the limit is 1000' 1 $file "$(seq 1001)\n"
