@@ -150,7 +150,7 @@ std::size_t within(const Deliveries& got, const ReceiveOptions& options) {
 }
 
 /// Returns surplus deliveries to their queues, as if they had not been leased (S27, S110).
-void release(NodeState& node, std::span<const Delivery> deliveries) {
+void release_at_once(NodeState& node, std::span<const Delivery> deliveries) {
   for (const auto& delivery : deliveries) {
     const auto& state = *Access::state(delivery);
     auto request = std::make_shared<node::SettleRequest>();
@@ -286,7 +286,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
     lock.lock();
     if (phase_ == Phase::ended) {
       lock.unlock();
-      if (result) release(*node_, *result);
+      if (result) release_at_once(*node_, *result);
       return;
     }
     take(attempts_[index], std::move(result));
@@ -417,7 +417,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
   void end() {
     cancel_open_requests();
     const std::size_t kept = within(got_, options_);
-    release(*node_, std::span(got_).subspan(kept));
+    release_at_once(*node_, std::span(got_).subspan(kept));
     got_.erase(got_.begin() + static_cast<std::ptrdiff_t>(kept), got_.end());
     Result<Deliveries> result = got_.empty() && error_.code != errc::ok
                                     ? Result<Deliveries>(std::move(error_))

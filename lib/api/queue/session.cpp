@@ -25,7 +25,7 @@ using Verb = SessionRequest::Verb;
 
 /// The authoritative shard, because it never loses an acknowledged write.
 constexpr ShardId home = data_shard;
-constexpr std::array shards{data_shard, interval_shard, memory_shard};
+constexpr std::array session_shards{data_shard, interval_shard, memory_shard};
 
 Error call_shard(NodeState& node, SessionId session, ShardId shard, Verb verb,
                  const SessionOptions& options = {}) {
@@ -44,7 +44,7 @@ bool has_stopped(const Error& error) { return error == errc::corrupt || error ==
 /// Only the authoritative shard can fail this call. Another shard that has ended or lost the session rejects
 /// its requests itself.
 Error keep_everywhere(NodeState& node, SessionId session) {
-  for (const ShardId shard : shards) {
+  for (const ShardId shard : session_shards) {
     Error error = call_shard(node, session, shard, Verb::keep);
     if (shard == home && error.code != errc::ok) return error;
   }
@@ -56,7 +56,7 @@ Error keep_everywhere(NodeState& node, SessionId session) {
 Result<Session> QueueService::open_session(const SessionOptions& options) {
   const os::CancellationDisabled no_cancellation;
   const SessionId session = state_->new_session_id();
-  for (const ShardId shard : shards) {
+  for (const ShardId shard : session_shards) {
     Error error = call_shard(*state_, session, shard, Verb::open, options);
     if (error.code != errc::ok && (shard == home || !has_stopped(error))) return error;
   }
@@ -75,7 +75,7 @@ Result<void> Session::keep_alive() const { return keep_everywhere(*node_, id_); 
 
 Result<void> Session::close() const {
   Error first;
-  for (const ShardId shard : shards) {
+  for (const ShardId shard : session_shards) {
     Error error = call_shard(*node_, id_, shard, Verb::close);
     if (error.code != errc::ok && !has_stopped(error) && first.code == errc::ok) first = std::move(error);
   }
