@@ -291,6 +291,8 @@ void ConsumerState::shut_down() {
   const bool has_own_limit = !blocks && !futures_need_caller();
   const bool have_ended = wait_for_handlers(has_own_limit ? short_deadline() : SteadyTime::never());
   if (!have_ended && !can_resume()) {
+    // A later `close` on this thread must not wait for the threads that wait for the futures.
+    if (futures_need_caller()) node_->consumer_threads()->abandon(node_.get());
     pipeline_->abandon_handlers();
   } else if (!have_ended) {
     node_->core().observer().log(

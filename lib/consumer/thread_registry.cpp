@@ -34,7 +34,9 @@ bool ThreadRegistry::join(std::optional<Group> group, std::chrono::nanoseconds p
   const auto is_wanted = [&](const Entry& entry) {
     return (!group || entry.group == *group) && entry.thread.get_id() != std::this_thread::get_id();
   };
-  const auto is_running = [&](const Entry& entry) { return is_wanted(entry) && !entry.has_ended; };
+  const auto is_running = [&](const Entry& entry) {
+    return is_wanted(entry) && !entry.has_ended && !entry.is_abandoned;
+  };
   std::unique_lock lock(mutex_);
   const bool have_ended = ended_.wait_for(lock, std::min(patience, patience_max),
                                           [&] { return std::ranges::none_of(entries_, is_running); });
@@ -46,6 +48,11 @@ bool ThreadRegistry::join(std::optional<Group> group, std::chrono::nanoseconds p
   lock.unlock();
   for (Entry& entry : joinable) entry.thread.join();
   return have_ended;
+}
+
+void ThreadRegistry::abandon(Group group) {
+  const std::lock_guard lock(mutex_);
+  for (Entry& entry : entries_) entry.is_abandoned = entry.is_abandoned || entry.group == group;
 }
 
 }  // namespace peerq::detail

@@ -28,12 +28,15 @@ class ThreadRegistry : public std::enable_shared_from_this<ThreadRegistry> {
   /// Waits up to `patience` for the group's threads, except the calling one, and joins those that have ended.
   /// Returns whether all have. It allocates nothing.
   bool join(std::optional<Group> group, std::chrono::nanoseconds patience);
+  /// `join` no longer waits for the threads that the group has now.
+  void abandon(Group group);
 
  private:
   struct Entry {
     Group group = nullptr;
     std::thread thread;
     bool has_ended = false;
+    bool is_abandoned = false;
   };
 
   std::mutex mutex_;
