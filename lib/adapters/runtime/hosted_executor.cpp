@@ -91,6 +91,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
     void operator()() {
       const auto strand = std::move(strand_);
+      if (strand->lane_ == port::Lane::core) strand->loop_->last_thread.store(std::this_thread::get_id());
       if (at_ == SteadyTime::never()) return strand->run();
       strand->on_host_timer(at_);
     }
@@ -154,7 +155,6 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     std::uint32_t expected = scheduled;
     if (!state_.compare_exchange_strong(expected, running)) return;
     begin_running();
-    if (lane_ == port::Lane::core) loop_->last_thread.store(std::this_thread::get_id());
     for (int i = 0; i < tasks_per_turn && !stopping_.load(); ++i) {
       if (!run_next()) break;
     }
@@ -224,7 +224,7 @@ class HostedExecutor final : public LaneExecutor<Strand> {
 
   void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override {
     constexpr auto loop_poll = std::chrono::milliseconds(2);
-    while (loop_->last_thread.load() == std::this_thread::get_id() && !runs_caller()) {
+    while (may_be_on_loop() && !runs_caller()) {
       LaneExecutor::wait(word, old, std::min(deadline, steady_now() + loop_poll));
       if (word.load() != old || steady_now() >= deadline || stopping_.load()) return;
       run_core_lanes();
@@ -233,6 +233,11 @@ class HostedExecutor final : public LaneExecutor<Strand> {
   }
 
  private:
+  bool may_be_on_loop() const noexcept {
+    const std::thread::id last = loop_->last_thread.load();
+    return last == std::this_thread::get_id() || last == std::thread::id();
+  }
+
   /// Without the lock, because a task may add a lane.
   void run_core_lanes() {
     for (std::size_t i = 0;; ++i) {

@@ -16,8 +16,8 @@ namespace peerq::runtime {
 
 class LaneTasks;
 
-/// The core lanes of a node's executors. A thread that blocks in `wait` runs them meanwhile if it was the
-/// last to run one, because it may be the only thread of an event loop.
+/// The core lanes of a node's executors. A thread that blocks in `wait` runs them meanwhile if it may be the
+/// only thread of an event loop: the host last ran one of them on this thread, or has not run any yet.
 struct HostLoop {
   std::atomic<std::thread::id> last_thread{};
   std::mutex mutex;

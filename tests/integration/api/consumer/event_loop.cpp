@@ -139,7 +139,10 @@ TEST_CASE_METHOD(LoopProgram, "event loop: the destructor and close give up on a
   });
   CHECK(ends_within(ended, 10s));
   CHECK(logs("call stop_async"));
-  if (!closes) CHECK(queue.statistics().value().ready == 1);
+  if (!closes) {
+    CHECK(queue.statistics().value().ready == 1);
+    CHECK(on_loop([this] { return node.close(); }).get());
+  }
   result.set_value();
   CHECK(ended.get());
 }
@@ -229,7 +232,8 @@ TEST_CASE("event loop: a blocking call ends on the loop that runs its node") {
   const auto executor = make_asio_executor(io.get_executor(), blocking.get_executor());
   Node node = Node::open({.data_dir = directory.inside("data"), .executor = executor}).value();
   const Queue queue = node.create_queue("jobs").value();
-  REQUIRE(queue.receive({.wait = 10ms}));
+  const bool has_run_timer = GENERATE(false, true);
+  if (has_run_timer) REQUIRE(queue.receive({.wait = 10ms}));
   const auto calls = [&] {
     queue.send("later", {.delay = 50ms}).value();
     queue.receive({.wait = 10s}).value().at(0).erase().value();
