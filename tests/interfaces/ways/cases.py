@@ -416,7 +416,7 @@ class Crashes(EveryWay):
                 self.assertEqual((way.data / "FORMAT").read_bytes(), stored_format)
             worker = way.start("consume")
             wait_until(lambda: not worker.is_running(), "the worker to die")
-            self.assertIn("job fatal", worker.output())
+            self.assertIn("job fatal", worker.finish(-signal.SIGKILL))
             self.assertEqual(f"{kills} leases in a row have expired" in worker.output(), kills >= 3)
             if way.server is not None:
                 way.server.kill()

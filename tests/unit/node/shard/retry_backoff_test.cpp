@@ -47,12 +47,15 @@ TEST_CASE("S36 a nack without a delay waits 1 s, and then twice as long each tim
   scene.check_nacks(scene.with_job({}, {.priority = priority}), {1s, 2s, 4s});
 }
 
-TEST_CASE("S36 a consumer's failures wait as long as nacks") {
+TEST_CASE("S36 a consumer's failures wait as long as nacks, and other jobs pass meanwhile") {
   BackoffScene scene;
   const Queue queue = scene.with_job({});
+  for (int i = 0; i < 10; ++i) REQUIRE(queue.send("good"));
   int runs = 0;
-  const Consumer consumer(queue, [&](const Delivery&) { return ++runs > 4; });
-  scene.simulation.run_for(6'800ms);
+  const Consumer consumer(queue, [&](const Delivery& job) { return job.body() == "good" || ++runs > 4; });
+  scene.simulation.run_for(800ms);
+  CHECK(queue.statistics().value().deleted == 10);
+  scene.simulation.run_for(6s);
   CHECK(runs == 3);
   scene.simulation.run_for(1s);
   CHECK(runs == 4);
