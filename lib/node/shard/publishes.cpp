@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "call/content_ids.hpp"
+#include "call/replies.hpp"
 #include "call/split_duplicates.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/wording.hpp"
@@ -104,8 +105,9 @@ void name_refusing_subscribers(port::QueueMachine& machine, Request& send) {
     if (item.code == errc::ok || item.id.incarnation == QueueId()) continue;
     const engine::QueueConfig* const queue = machine.config(item.id.incarnation);
     send.item_details.resize(reply.items.size());
-    send.item_details[i] =
+    const std::string stored =
         queue != nullptr ? engine::subscriber_error(item.code, *queue).detail : reply.detail;
+    send.item_details[i] = explain_reply(item.code, stored).detail;
   }
 }
 
