@@ -118,7 +118,7 @@ TEST_CASE("a message with bad arguments fails alone in its batch (S14)", "[api][
   REQUIRE(sent.size() == 4);
   CHECK(queue.get(sent[0].value().id).value().body == "a");
   CHECK(sent[1].error() == errc::invalid_argument);
-  CHECK_THAT(sent[1].error().text(), ContainsSubstring("message 1: delay"));
+  CHECK_THAT(sent[1].error().text(), ContainsSubstring("message 1: `delay`"));
   CHECK(sent[2].error() == errc::message_too_large);
   CHECK(queue.get(sent[3].value().id).value().body == "d");
   const auto large_left = queue.send_each(std::vector<Message>(mixed.begin() + 1, mixed.begin() + 3)).value();
@@ -195,7 +195,7 @@ TEST_CASE("messages outside the limits are refused with the limit (S13)",
   CHECK(queue.send("x", {.timeout = 0ms}).error() == errc::invalid_argument);
   const std::vector<Message> second_is_bad{{"x", {}}, {"x", {.delay = -1ms}}};
   CHECK_THAT(queue.send_each(second_is_bad, {.atomic = true}).error().text(),
-             ContainsSubstring("message 1: delay"));
+             ContainsSubstring("message 1: `delay`"));
   CHECK(queue.send_each(std::span<const Message>()).error() == errc::invalid_argument);
   CHECK(queue.send_each(std::vector<Message>(1'001)).error() == errc::batch_too_large);
   CHECK(queue.send_each(std::vector<Message>(1'000)));

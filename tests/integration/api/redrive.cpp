@@ -222,7 +222,8 @@ TEST_CASE("a redrive that cannot be is refused by the name of what is wrong (S39
   const Queue orders = make_source(opened);
   const Queue dead = opened.node.open_queue("orders.dead").value();
   REQUIRE(opened.node.create_queue("steps", {.type = QueueType::fifo}));
-  CHECK_THAT(dead.redrive({.target = "nobody"}).error().text(), ContainsSubstring("target queue \"nobody\""));
+  CHECK_THAT(dead.redrive({.target = "nobody"}).error().text(),
+             ContainsSubstring("`target` queue \"nobody\""));
   CHECK(dead.redrive({.target = "nobody"}).error() == errc::queue_not_found);
   CHECK(dead.redrive({.target = "steps"}).error() == errc::invalid_argument);
   CHECK(dead.redrive({.target = "orders.dead"}).error() == errc::invalid_argument);

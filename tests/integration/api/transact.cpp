@@ -210,7 +210,7 @@ TEST_CASE("api transact: bad input is refused by name, at the bound and one past
   CHECK(error_of(Transaction().send(queue, "x"), {.timeout = 0ms}) == errc::invalid_argument);
   const Error priority = error_of(Transaction().send(queue, "x").send(queue, "y", {.priority = 10}));
   CHECK(priority == errc::invalid_argument);
-  CHECK_THAT(priority.text(), ContainsSubstring("send 1: priority"));
+  CHECK_THAT(priority.text(), ContainsSubstring("send 1: `priority`"));
   const Error node = error_of(Transaction().send(foreign, "x"));
   CHECK(node == errc::invalid_argument);
   CHECK_THAT(node.text(), ContainsSubstring("foreign"));

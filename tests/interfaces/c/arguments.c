@@ -175,7 +175,7 @@ static void check_topic_values(void) {
   INVALID("'body' is null", peerq_publish(topic, NULL, 1, NULL, NULL, E));
   INVALID("a topic has no option \"delay\"",
           peerq_declare_topic(service, "t", WITH("delay", "1s"), &opened, E));
-  INVALID("`partitions` must be", peerq_declare_topic(service, "t", WITH("partitions", "65"), &opened, E));
+  INVALID("partitions must be", peerq_declare_topic(service, "t", WITH("partitions", "65"), &opened, E));
   FAILS(PEERQ_BATCH_TOO_LARGE, "1001", peerq_publish_batch(topic, bodies, sizes, NULL, 1001, NULL, NULL, E));
 }
 
