@@ -9,7 +9,7 @@ from datetime import timedelta
 
 @dataclasses.dataclass(frozen=True)
 class Statistics:
-    """A queue's messages by state, what holds deliveries back, and from `sent` on, totals since its creation."""
+    """A queue's messages by state, what holds them back, and from `sent` on, totals since its creation."""
 
     ready: int
     delayed: int
