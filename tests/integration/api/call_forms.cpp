@@ -240,9 +240,10 @@ TEST_CASE("an Asio operation keeps a temporary body until it starts", "[api][asi
   auto send = async_send(to.queue, long_text());
   auto publish = async_publish(to.topic, {long_text().data(), 100});
   auto request = async_send_request(to.queue, std::filesystem::path(long_text()), to.for_an_hour);
-  REQUIRE(std::move(send)(boost::asio::use_future).get());
-  REQUIRE(std::move(publish)(boost::asio::use_future).get());
-  REQUIRE(std::move(request)(boost::asio::use_future).get());
+  const auto sent = std::move(send)(boost::asio::use_future).get();
+  const auto published = std::move(publish)(boost::asio::use_future).get();
+  const auto requested = std::move(request)(boost::asio::use_future).get();
+  REQUIRE((sent && published && requested));
   const auto coroutine = [&]() -> boost::asio::awaitable<void> {
     (co_await async_send(to.queue, long_text(), boost::asio::use_awaitable)).value();
   };
