@@ -60,7 +60,8 @@ class MonitorCalls {
   template <class Query>
   using Call = std::shared_ptr<node::QueryOf<Query>>;
 
-  /// A copy of who asks. The lane runs outside the exception guard, where a request must not be touched.
+  /// The caller's identity and deadline, copied from the request. The lane needs a copy, because it runs
+  /// outside the exception guard, where a request must not be accessed.
   struct Asker {
     PrincipalId principal = {};
     SteadyTime deadline = {};

@@ -178,7 +178,7 @@ export const failureText = ({ code, message }) =>
 
 /**
  * Asks before a change. `run` gets the fields of `content`, and returns the text that reports its success.
- * Returns the dialog. If that closes while the request is under way, a toast reports the outcome.
+ * Returns the dialog. If it closes while the request is in progress, a toast reports the outcome.
  */
 export function confirmChange({ title, content, verb, tone = "primary", run }) {
   const cancel = button("Cancel", () => dialog.close());
