@@ -41,7 +41,8 @@ struct ConsumerOptions {
   /// Runs handlers; if empty, the consumer starts its own threads. It must run each task once, on any thread.
   /// It is called on the node's callback thread or executor; if it throws, the consumer ends with
   /// limit_exceeded. A future that a handler returns does not occupy the executor: a thread of the consumer
-  /// waits for it. The executor counts as an *event loop* while one thread has run all its tasks.
+  /// waits for it. The executor counts as an *event loop* while one thread has run all its tasks. If that
+  /// thread is the first to stop or drain the consumer, it gives another thread 500 ms to run one.
   std::function<void(Task)> executor = {};
   /// Receives errors of receiving and settling. If it is empty, they go to the observer's log, as handler
   /// failures and exceptions thrown by this function always do. **Thread** any, one call at a time.

@@ -236,7 +236,7 @@ bool NodeState::stop_consumers(Milliseconds timeout) {
     consumers.swap(consumers_);
   }
   for (const auto& weak : consumers) {
-    if (const auto consumer = weak.lock()) consumer->begin_stop();
+    if (const auto consumer = weak.lock()) consumer->begin_stop(handled_by);
   }
   stop_dependents(std::min(handled_by, began + limits::settlement_patience));
   bool can_join = true;

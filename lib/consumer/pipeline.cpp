@@ -141,6 +141,17 @@ void ConsumerPipeline::post_handler_task() {
                        [self = shared_from_this()] { self->contain([&self] { self->call_executor(); }); });
 }
 
+bool ConsumerPipeline::probe_executor() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (stopping_ || std::exchange(has_probed_, true)) return false;
+    if (scheduled_ != 0) return true;
+    scheduled_ = 1;
+  }
+  contain([this] { post_handler_task(); });
+  return true;
+}
+
 // Receiving
 
 /// If the read fails, the receives report why.

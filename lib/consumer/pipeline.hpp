@@ -101,6 +101,9 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   bool is_stopping() const;
   /// Whether the calling thread is the event loop on which the handlers start.
   bool is_on_loop() const noexcept { return loop_.is_caller() && !node().is_simulated(); }
+  /// Makes sure that the executor has a task to run, so that a pool can show its second thread. False if that
+  /// has been tried before, or the consumer is stopping.
+  bool probe_executor();
   const Queue& queue() const noexcept { return with_.queue; }
 
  private:
@@ -197,6 +200,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   bool stopping_ = false;
   /// The timer of `watch_executor` has been set.
   bool watches_executor_ = false;
+  bool has_probed_ = false;
   /// The timer of `watch_interrupted` has been set.
   bool watching_ = false;
   /// The timer that calls `abandon_requests` has been set.

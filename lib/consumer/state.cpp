@@ -21,6 +21,8 @@ constexpr std::uint32_t concurrency_max = 1'024;
 constexpr auto short_wait = std::chrono::seconds(5);
 /// How often a wait checks that the coroutines' executor is still running.
 constexpr auto executor_poll = std::chrono::milliseconds(50);
+/// How long a pool has to run a task on a second thread before the caller takes it for an event loop.
+constexpr auto pool_patience = std::chrono::milliseconds(500);
 /// In a simulation, the longest wait for a coroutine, which may await something outside the simulation.
 constexpr auto simulated_wait_max = std::chrono::minutes(10);
 
@@ -114,12 +116,31 @@ void ConsumerState::end_failure_watch() {
   node_->core().environment().guard->run([this] { node::ExceptionGuard::untrack({&failure_watch_, 1}); });
 }
 
-void ConsumerState::begin_stop() { pipeline_->stop(); }
+void ConsumerState::begin_stop(SteadyTime until) {
+  if (futures_need_caller()) rule_out_pool(until);
+  pipeline_->stop();
+}
+
+/// A pool looks like an event loop until a second thread has run a task, and a loop does not wait for jobs.
+void ConsumerState::rule_out_pool(SteadyTime until) const {
+  const bool is_in_handler = UserCode::count(key_, UserCode::Kind::handler) != 0;
+  if (!pipeline_->is_on_loop() || is_in_handler || is_in_callback()) return;
+  if (!pipeline_->probe_executor()) return;
+  until = std::min(until, now() + pool_patience);
+  const auto is_pool = [this](const ConsumerActivity&) { return !pipeline_->is_on_loop(); };
+  while (now() < until) {
+    if (pipeline_->wait(std::min(until, now() + executor_poll), is_pool)) return;
+  }
+}
+
+bool ConsumerState::is_in_callback() const {
+  const port::Executor& executor = node_->core().executor();
+  return executor.runs_caller() || node::completes_here(executor);
+}
 
 /// False if the handlers may need the calling thread in order to finish.
 bool ConsumerState::may_block(const ConsumerWait& wait) const {
-  const port::Executor& executor = node_->core().executor();
-  return !wait.is_circular() && !executor.runs_caller() && !node::completes_here(executor) && can_resume();
+  return !wait.is_circular() && !is_in_callback() && can_resume();
 }
 
 SteadyTime ConsumerState::short_deadline() const { return now() + short_wait; }
@@ -171,6 +192,7 @@ bool ConsumerState::wait_for_requests(SteadyTime until) {
 
 void ConsumerState::stop(SteadyTime until) {
   if (node_->is_stranded()) return;
+  if (futures_need_caller()) rule_out_pool();
   const ConsumerWait wait(key_);
   const bool blocks = may_block(wait);
   pipeline_->stop();
@@ -202,7 +224,7 @@ void ConsumerState::join_threads(bool is_settled) {
 /// Every wait has the deadline, so none can deadlock. Stop callbacks run elsewhere, because they may block.
 Result<void> ConsumerState::stop_within(SteadyTime interrupt_at, SteadyTime deadline) {
   if (node_->is_stranded()) return errc::forked;
-  pipeline_->stop();
+  begin_stop(std::min(interrupt_at, deadline));
   pipeline_->interrupt_handlers_at(interrupt_at);
   if (!wait_for_handlers(deadline)) {
     if (std::string running = pipeline_->describe_running(); !running.empty())
@@ -238,6 +260,7 @@ Result<Drained> ConsumerState::drain(const DrainOptions& options) {
 
 bool ConsumerState::needs_caller_to_drain(QueueId queue) const {
   if (Access::handle(pipeline_->queue())->id != queue) return false;
+  rule_out_pool();
   if (resumes_during_drain() && !pipeline_->is_on_loop()) return false;
   const auto is_idle = [](const ConsumerActivity& activity) { return activity.handlers == 0; };
   return !pipeline_->is_stopping() || !pipeline_->wait(now(), is_idle);
@@ -284,6 +307,7 @@ void ConsumerState::destroy(std::shared_ptr<ConsumerState> consumer) {
 }
 
 void ConsumerState::shut_down() {
+  if (futures_need_caller()) rule_out_pool();
   const ConsumerWait wait(key_);
   const bool blocks = may_block(wait);
   pipeline_->stop();

@@ -13,8 +13,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   ConsumerState(const Queue& queue, ConsumerOptions options, std::shared_ptr<HandlerRunner> runner);
 
   void start();
-  /// Stops receiving and releases the messages that no handler has.
-  void begin_stop();
+  /// Stops receiving and releases the messages that no handler has. It returns by `until`.
+  void begin_stop(SteadyTime until);
   /// See `Consumer::stop`; the handlers' tokens are stopped at `until`.
   void stop(SteadyTime until);
   Result<void> stop_within(SteadyTime interrupt_at, SteadyTime deadline);
@@ -48,6 +48,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   bool can_resume() const { return (host_ == nullptr || host_->can_resume()) && !futures_need_caller(); }
   /// A simulation has only one thread, but runs the coroutines inside its waits.
   bool resumes_during_drain() const { return node_->is_simulated() || can_resume(); }
+  void rule_out_pool(SteadyTime until = SteadyTime::never()) const;
+  bool is_in_callback() const;
   bool may_block(const ConsumerWait& wait) const;
   SteadyTime short_deadline() const;
   bool wait_for_handlers(SteadyTime until);

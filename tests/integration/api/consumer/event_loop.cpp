@@ -179,6 +179,30 @@ TEST_CASE_METHOD(LoopProgram, "event loop: the loop cannot wait until its own qu
   CHECK(consumer->drain({.timeout = 10s}));
 }
 
+TEST_CASE_METHOD(LoopProgram, "event loop: a pool is none, although one thread has run all its tasks") {
+  boost::asio::thread_pool other{1};
+  std::atomic<int> tasks = 0;
+  start_job(
+      {.executor = [&](Task task) { boost::asio::post(++tasks == 1 ? loop : other, std::move(task)); }});
+  std::future<bool> ended;
+  const auto call_on_pool = [&](auto call) {
+    ended = on_loop([this, call] { return call() && jobs.statistics().value().deleted == 1; });
+  };
+  SECTION("drain") {
+    call_on_pool([this] { return consumer->drain().has_value(); });
+  }
+  SECTION("stop") {
+    call_on_pool([this] {
+      consumer->stop();
+      return true;
+    });
+  }
+  CHECK_FALSE(ends_within(ended, 1s));
+  result.set_value();
+  CHECK(ended.get());
+  consumer.reset();
+}
+
 TEST_CASE_METHOD(LoopProgram, "event loop: a loop that has never run a handler is reported") {
   const auto blocked = on_loop([this] { result.get_future().wait(); });
   REQUIRE(jobs.send("job"));
