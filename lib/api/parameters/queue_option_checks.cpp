@@ -197,12 +197,12 @@ std::string engine::v1::first_difference(const QueueOptions& a, const QueueOptio
   return {};
 }
 
-Error engine::v1::validate_change(const QueueOptions& now, const QueueOptions& wanted,
+Error engine::v1::validate_change(std::string_view queue, const QueueOptions& now, const QueueOptions& wanted,
                                   bool is_on_several_shards) {
   for (const auto* option : option_checks::in_order()) {
     if (!option_checks::is_fixed(*option, is_on_several_shards) || option->field.equal(now, wanted)) continue;
     std::string detail = option_checks::difference(*option, now, wanted);
-    detail += ", and cannot be changed after the queue is created";
+    detail += ", and cannot be changed after queue \"" + std::string(queue) + "\" is created";
     if (option->change == peerq::detail::OptionChange::fixed_on_several_shards)
       detail += ", because the queue lies on several shards and this option decides which gets a message";
     return {errc::invalid_argument, std::move(detail)};

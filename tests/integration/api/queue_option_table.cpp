@@ -181,7 +181,7 @@ TEST_CASE("the error about a queue option names it (S6, S9)") {
     option.field.set(options, value);
     if (option.change != OptionChange::ignored)
       CHECK(option_named_by({errc::queue_exists, engine::first_difference({}, options)}) == &option);
-    const Error changed = engine::validate_change({}, options, false);
+    const Error changed = engine::validate_change("q", {}, options, false);
     CHECK(option_named_by(changed) == (option.change == OptionChange::fixed ? &option : nullptr));
 
     const bool is_choice = option.values.unit == OptionUnit::choice;

@@ -212,15 +212,16 @@ TEST_CASE(
   options.durability = Durability::memory;
   const Reply fixed = catalog.apply(UpdateQueue{"q", QueueId{0}, options});
   CHECK(fixed.code == errc::invalid_argument);
-  CHECK(fixed.detail == "`durability` is sync, not memory, and cannot be changed after the queue is created");
+  CHECK(fixed.detail ==
+        "`durability` is sync, not memory, and cannot be changed after queue \"q\" is created");
   options.durability = Durability::sync;
   options.partitions = 2;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
-        "`partitions` is 1, not 2, and cannot be changed after the queue is created");
+        "`partitions` is 1, not 2, and cannot be changed after queue \"q\" is created");
   options.partitions = 1;
   options.deduplication_scope = DeduplicationScope::group;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
-        "`deduplication_scope` is queue, not group, and cannot be changed after the queue is created");
+        "`deduplication_scope` is queue, not group, and cannot be changed after queue \"q\" is created");
   options.deduplication_scope = DeduplicationScope::queue;
   options.visibility_timeout = 0ms;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).code == errc::invalid_argument);
@@ -240,7 +241,7 @@ TEST_CASE("S82 a queue keeps its home shard, even when a request names none") {
   CHECK(other.code == errc::queue_exists);
   CHECK(other.detail == "queue \"q\" already exists with different options: `home` is 7, not 8");
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
-        "`home` is 7, not 8, and cannot be changed after the queue is created");
+        "`home` is 7, not 8, and cannot be changed after queue \"q\" is created");
   options.home = 0;
   CHECK(catalog.create("q", options).code == errc::ok);
   options.max_receives = 3;

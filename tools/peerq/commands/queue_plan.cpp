@@ -211,7 +211,7 @@ void QueuePlan::add(const std::string& name, QueueOptions wanted) {
   const Planned* const now = find_planned(name);
   Planned queue = now != nullptr ? *now : Planned{.options = {}, .family = name};
   const bool has_new_link = now == nullptr || now->options.dead_letter_queue != wanted.dead_letter_queue;
-  if (now != nullptr) check_update(*now, wanted);
+  if (now != nullptr) check_update(name, *now, wanted);
   queue.options = std::move(wanted);
   if (now == nullptr) place(queue);
   if (has_new_link && !queue.options.dead_letter_queue.empty()) {
@@ -221,8 +221,8 @@ void QueuePlan::add(const std::string& name, QueueOptions wanted) {
   queues_[name] = std::move(queue);
 }
 
-void QueuePlan::check_update(const Planned& now, const QueueOptions& wanted) const {
-  const Error error = engine::validate_change(now.options, wanted, is_on_several_shards(now.options));
+void QueuePlan::check_update(const std::string& name, const Planned& now, const QueueOptions& wanted) const {
+  const Error error = engine::validate_change(name, now.options, wanted, is_on_several_shards(now.options));
   if (error != errc::ok) throw Failure{error};
   if (wanted.placement == now.options.placement || now.options.placement == QueuePlacement::unset) return;
   refuse_plan(wanted.placement == QueuePlacement::spread

@@ -69,7 +69,7 @@ class QueuePlan {
   const Planned* find_planned(const std::string& name);
   std::optional<Planned> existing_topic(const std::string& name) const;
   const QueueOptions* find_of_kind(const std::string& name, bool is_topic);
-  void check_update(const Planned& now, const QueueOptions& wanted) const;
+  void check_update(const std::string& name, const Planned& now, const QueueOptions& wanted) const;
   void place(Planned& queue);
   /// The hops of the longest chain of dead-letter queues that ends in this queue, up to the limit.
   std::size_t longest_source_chain(const std::string& name);

@@ -91,7 +91,8 @@ void CatalogEngine<T>::execute(const UpdateQueue& command, Reply& reply) {
   if (!row) return;
   const QueueOptions& now = row->config.options;
   const QueueOptions wanted = as_updated(row->config, command);
-  if (Error error = validate_change(now, wanted, row->config.shards.size() > 1); error.code != errc::ok)
+  if (Error error = validate_change(row->config.name, now, wanted, row->config.shards.size() > 1);
+      error.code != errc::ok)
     return detail::fail(reply, std::move(error));
   if (now == wanted) return reply_with(*row, reply);
   // An option that was kept may conflict with one that has changed.

@@ -55,7 +55,7 @@ PEERQ_API Error validate(const QueueOptions& options);
 PEERQ_API std::string first_difference(const QueueOptions& a, const QueueOptions& b);
 
 /// Checks that an update keeps the options that are fixed (S9). **Errors** invalid_argument.
-PEERQ_API Error validate_change(const QueueOptions& now, const QueueOptions& wanted,
+PEERQ_API Error validate_change(std::string_view queue, const QueueOptions& now, const QueueOptions& wanted,
                                 bool is_on_several_shards);
 
 /// Returns `wanted` with the placement of the existing queue, and with its home unless `wanted` names one.
