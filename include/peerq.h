@@ -612,7 +612,8 @@ int peerq_queue_remove_schedule(peerq_queue* queue, const char* name, const peer
 
 /** Reads a page of the groups that have messages, or are paused or parked. Options: after, max_groups, and
  * state (parked or paused). The page has the field next (optional) and the list "groups", whose items have
- * the fields group_id, messages, ready, in_flight, open, paused, parked and held_until_ms (optional). */
+ * the fields group_id, messages, ready, in_flight, open, paused, parked, held_until_ms (optional) and
+ * blocked_by (optional: the id of the message at which a FIFO group has stopped). */
 int peerq_queue_list_groups(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                             peerq_error** error);
 int peerq_queue_pause_group(peerq_queue* queue, const void* group_id, size_t size,

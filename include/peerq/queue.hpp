@@ -3,7 +3,6 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -132,9 +131,6 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<Explanation> explain(const MessageId& id) const;
   /// Lists by name the groups that have messages or are paused or parked. Reads until the page is full.
   Result<GroupPage> list_groups(const ListGroupsOptions& options = {}) const;
-  /// Returns by group id the first message of each of these groups that is blocked, without its body. It
-  /// reads the queue from its front, and leaves out the groups that it has not reached within the timeout.
-  Result<std::map<std::string, MessageSummary>> blocking_messages(std::span<const GroupSummary> groups) const;
 
   /// Waits until, at one moment, no part of the queue has a ready, delayed, leased or moving message (S113).
   /// That covers every send that was acknowledged before the call, and the jobs that their handlers send to

@@ -184,9 +184,9 @@ struct GroupSummary {
   bool parked = false;
   /// In a FIFO queue: when the retry delay of the group's first message ends.
   std::optional<std::chrono::system_clock::time_point> held_until = {};
-
-  /// The FIFO group has stopped at its first message, which `Queue::blocking_messages` finds.
-  bool is_blocked() const noexcept { return parked || held_until.has_value(); }
+  /// The ready message at which the group has stopped, if it is parked or has `held_until`. `Queue::get`
+  /// tells why. A server of 0.5.0 does not report it.
+  std::optional<MessageId> blocked_by = {};
 };
 
 struct ListGroupsOptions {

@@ -99,7 +99,8 @@ void list_fields(MaybeConst<QueueStatistics> auto& self, auto visit) {
 void list_fields(MaybeConst<Drained> auto& self, auto visit) { visit(PEERQ_FIELD(parked)); }
 void list_fields(MaybeConst<GroupSummary> auto& self, auto visit) {
   visit(PEERQ_BYTES(group_id), PEERQ_FIELD(messages), PEERQ_FIELD(ready), PEERQ_FIELD(in_flight),
-        PEERQ_FIELD(open), PEERQ_FIELD(paused), PEERQ_FIELD(parked), PEERQ_FIELD(held_until));
+        PEERQ_FIELD(open), PEERQ_FIELD(paused), PEERQ_FIELD(parked), PEERQ_FIELD(held_until),
+        PEERQ_FIELD(blocked_by));
 }
 void list_fields(MaybeConst<GroupPage> auto& self, auto visit) {
   visit(PEERQ_FIELD(groups), PEERQ_BYTES(next), PEERQ_FIELD(missing_shards));

@@ -125,6 +125,8 @@ void map_fields(auto io, auto& group) {
   io.field(&In::getOpen, &Out::setOpen, group.open);
   io.field(&In::getPaused, &Out::setPaused, group.paused);
   io.field(&In::getParked, &Out::setParked, group.parked);
+  if (io.has(&In::hasBlockedBy, group.blocked_by))
+    io.nested(&In::getBlockedBy, &Out::initBlockedBy, *group.blocked_by);
 }
 
 template <ReaderOf<schema::Shown::Groups> In, class Out>

@@ -367,6 +367,8 @@ struct Shown {
     open @5 :Bool;
     paused @6 :Bool;
     parked @7 :Bool;
+    # Null: none.
+    blockedBy @8 :Log.Kick.Id;
   }
 
   struct Schedule {

@@ -1,7 +1,5 @@
 // Queue: listing, pausing and parking message groups, and cancelling messages.
 
-#include <set>
-
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
@@ -27,7 +25,8 @@ GroupSummary summary_of(engine::GroupInfo&& info) {
                    .open = info.open,
                    .paused = info.paused,
                    .parked = info.parked,
-                   .held_until = {}};
+                   .held_until = {},
+                   .blocked_by = info.blocked_by};
   if (info.held_until.ms != 0) out.held_until = detail::to_time_point(info.held_until);
   return out;
 }
@@ -107,27 +106,6 @@ Result<GroupPage> Queue::list_groups(const ListGroupsOptions& options) const {
     if (out.next) after = *out.next;
   } while (out.next && out.groups.size() < options.max_groups && clock.steady() < until);
   return out;
-}
-
-Result<std::map<std::string, MessageSummary>> Queue::blocking_messages(
-    std::span<const GroupSummary> groups) const {
-  std::set<std::string_view> wanted;
-  for (const GroupSummary& group : groups) {
-    if (group.is_blocked() && group.ready != 0) wanted.insert(group.group_id);
-  }
-  const auto& clock = handle_->node->core().clock();
-  const SteadyTime until = detail::deadline_after(clock.steady(), handle_->timeout);
-  std::map<std::string, MessageSummary> found;
-  for (PeekOptions options{.max_messages = limits::page_max, .with_body = false}; !wanted.empty();) {
-    auto page = peek(options);
-    if (!page) return std::move(page).error();
-    for (const MessageSummary& message : page->messages) {
-      if (wanted.erase(message.group_id) != 0) found.emplace(message.group_id, message);
-    }
-    if (!page->next || clock.steady() >= until) break;
-    options.after = *page->next;
-  }
-  return found;
 }
 
 }  // namespace peerq

@@ -73,10 +73,12 @@ Json groups_page(const Queue& queue, const CallArguments& arguments) {
     break;
   }
   reply["groups"] = view_of_value(groups);
-  const auto blocking = queue.blocking_messages(groups).value();
   for (std::size_t i = 0; i < groups.size(); ++i) {
-    if (const auto first = blocking.find(groups[i].group_id); first != blocking.end())
-      reply["groups"][i]["first"] = view_of(first->second);
+    if (!groups[i].blocked_by) continue;
+    // It may have left since the listing.
+    const auto first = queue.get(*groups[i].blocked_by);
+    if (first || first.error() != errc::message_not_found)
+      reply["groups"][i]["first"] = view_of(first.value());
   }
   return reply;
 }

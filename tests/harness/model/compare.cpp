@@ -511,9 +511,10 @@ std::string show(engine::Explanation explanation) {
 }
 
 std::string show(const engine::GroupInfo& group) {
-  return fmt::format("group '{}' live {} ready {} in_flight {}{}{}{} until {}", group.group_id, group.live,
-                     group.ready, group.in_flight, group.open ? " open" : "", group.paused ? " paused" : "",
-                     group.parked ? " parked" : "", group.held_until.ms);
+  return fmt::format("group '{}' live {} ready {} in_flight {}{}{}{} until {} blocked by {}", group.group_id,
+                     group.live, group.ready, group.in_flight, group.open ? " open" : "",
+                     group.paused ? " paused" : "", group.parked ? " parked" : "", group.held_until.ms,
+                     show(group.blocked_by.value_or(MessageId())));
 }
 
 std::string show(const engine::QueueStats& facts) {

@@ -168,7 +168,9 @@ struct ModelQueue : QueueConfig {
       info.ready += m.state == MessageState::ready ? 1 : 0;
       info.in_flight += m.state == MessageState::in_flight ? 1 : 0;
       if (m.holds) info.held_until = std::max(info.held_until, m.due);
+      if (m.state == MessageState::ready && !info.blocked_by) info.blocked_by = m.id;
     }
+    if (!info.parked && info.held_until.ms == 0) info.blocked_by.reset();
     return info;
   }
   bool full(const GroupInfo& group) const {

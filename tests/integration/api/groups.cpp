@@ -173,6 +173,24 @@ TEST_CASE("api groups: park_group keeps the group in order for an operator, also
   CHECK(await_delivery(queue).body() == "poison");
 }
 
+TEST_CASE("api groups: the listing names the message at which a group has stopped", "[api][ways]") {
+  Opened opened;
+  const Queue queue = fifo(opened, {.max_receives = 2});
+  const MessageId first = queue.send("first", {.group_id = "a"}).value().id;
+  send(queue, "a", "second");
+  const auto blocked_by = [&queue] { return queue.list_groups().value().groups.at(0).blocked_by; };
+  CHECK(blocked_by() == std::nullopt);
+  REQUIRE(await_delivery(queue).nack({.delay = 1h}));
+  CHECK(blocked_by() == first);
+  REQUIRE(queue.retry_now(std::span(&first, 1)).value() == 1);
+  CHECK(blocked_by() == std::nullopt);
+  REQUIRE(await_delivery(queue).reject("gone"));
+  CHECK(blocked_by() == first);
+  REQUIRE(queue.purge());
+  REQUIRE(queue.park_group("a"));
+  CHECK(blocked_by() == std::nullopt);
+}
+
 TEST_CASE("api groups: by default, every way to give up parks the group (S45)", "[api][ways]") {
   Opened opened;
   const Queue queue = fifo(opened, {.max_receives = 1});

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
+#include <optional>
 
 #include "peerq/detail/enum_words.hpp"
 #include "tools/peerq/commands/command_set.hpp"
@@ -19,8 +21,16 @@ struct GroupArguments {
   std::string state;
 };
 
-/// `first` is the message at which the group has stopped, or null.
-Json group_as_row(const Common& common, const GroupSummary& group, const MessageSummary* first) {
+/// The last error of the message at which the group has stopped. That message may have left since the
+/// listing, or its shard may have failed.
+std::string reason_of(const Queue& queue, const GroupSummary& group) {
+  if (!group.blocked_by) return {};
+  const auto first = queue.get(*group.blocked_by);
+  return first ? first->failure.last_error : std::string();
+}
+
+Json group_as_row(const Common& common, const Queue& queue, const GroupSummary& group) {
+  const std::string reason = reason_of(queue, group);
   Json row;
   if (common.json)
     put_bytes(row, "group_id", group.group_id);
@@ -33,51 +43,49 @@ Json group_as_row(const Common& common, const GroupSummary& group, const Message
                   {"parked", group.parked},
                   {"deliverable", group.open}});
   if (!common.json) {
-    const bool has_reason = first != nullptr && !first->failure.last_error.empty();
     row["held_until"] = group.held_until ? text_of(*group.held_until) : "-";
-    row["blocked_by"] = first != nullptr ? to_string(first->id) : "-";
-    row["reason"] = has_reason ? table_excerpt(first->failure.last_error, 60) : "-";
+    row["blocked_by"] = group.blocked_by ? to_string(*group.blocked_by) : "-";
+    row["reason"] = reason.empty() ? "-" : table_excerpt(reason, 60);
     return row;
   }
   if (group.held_until) put_time_point(row, "held_until", *group.held_until);
-  if (first == nullptr) return row;
-  row["blocked_by"] = to_string(first->id);
-  put_bytes(row, "reason", first->failure.last_error);
+  if (!group.blocked_by) return row;
+  row["blocked_by"] = to_string(*group.blocked_by);
+  put_bytes(row, "reason", reason);
   return row;
 }
 
 void list_message_groups(const Common& common, const Queue& queue, const GroupArguments& wanted) {
   ListGroupsOptions options{.max_groups = limits::page_max};
   if (!wanted.state.empty()) options.state = detail::enum_of_word<GroupState>(wanted.state);
-  std::vector<GroupSummary> groups;
+  std::vector<Json> stopped;
+  std::vector<Json> others;
+  bool has_groups = false;
   MissingShards missing;
   for (;;) {
     const GroupPage page = need(queue.allow_partial().list_groups(options));
     missing.add(page.missing_shards);
-    groups.insert(groups.end(), page.groups.begin(), page.groups.end());
+    for (const GroupSummary& group : page.groups) {
+      // The table begins with the groups that have stopped. Scripts rely on the order by name.
+      const bool comes_first = !common.json && (group.parked || group.paused || group.held_until);
+      (comes_first ? stopped : others).push_back(group_as_row(common, queue, group));
+      has_groups = true;
+    }
+    if (common.json) print(common, std::exchange(others, {}));
     if (!page.next) break;
     options.after = *page.next;
   }
-  // Scripts rely on the order by name.
-  if (!common.json)
-    std::ranges::stable_partition(groups, [](const auto& one) { return one.is_blocked() || one.paused; });
-  const auto blocking = need(queue.allow_partial().blocking_messages(groups));
-  std::vector<Json> rows;
-  for (const GroupSummary& group : groups) {
-    const auto first = blocking.find(group.group_id);
-    rows.push_back(group_as_row(common, group, first != blocking.end() ? &first->second : nullptr));
-    if (common.json) print(common, std::exchange(rows, {}));
-  }
-  print(common, rows);
+  std::ranges::move(others, std::back_inserter(stopped));
+  print(common, stopped);
   missing.check();
-  if (groups.empty()) hint_on_terminal(common, "There are no such groups.");
+  if (!has_groups) hint_on_terminal(common, "There are no such groups.");
 }
 
-/// False also if the user may not list groups.
-bool group_is_in_state(const Queue& queue, const std::string& id, GroupState state) {
+/// Empty if the user may not list groups.
+std::optional<bool> group_is_in_state(const Queue& queue, const std::string& id, GroupState state) {
   for (ListGroupsOptions options{.state = state, .max_groups = limits::page_max};;) {
     const auto page = queue.list_groups(options);
-    if (!page) return false;
+    if (!page) return std::nullopt;
     if (std::ranges::count(page->groups, id, &GroupSummary::group_id) != 0) return true;
     if (!page->next || *page->next > id) return false;
     options.after = *page->next;
@@ -97,10 +105,13 @@ void pause_message_group(const Common& common, const Queue& queue, const GroupAr
 }
 
 void resume_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
+  const auto was_paused = group_is_in_state(queue, wanted.group, GroupState::paused);
   need(queue.resume_group(wanted.group));
   report_group_change(common, queue, wanted.group, "resumed");
-  if (group_is_in_state(queue, wanted.group, GroupState::parked))
+  if (group_is_in_state(queue, wanted.group, GroupState::parked) == true)
     warn(common, "the group is still parked; `peerq group unpark` lets it continue");
+  else if (was_paused == false)
+    warn(common, "no group with this id was paused");
 }
 
 void park_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
@@ -109,10 +120,13 @@ void park_message_group(const Common& common, const Queue& queue, const GroupArg
 }
 
 void unpark_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
+  const auto was_parked = group_is_in_state(queue, wanted.group, GroupState::parked);
   need(queue.resume_parked_group(wanted.group));
   report_group_change(common, queue, wanted.group, "unparked");
-  if (group_is_in_state(queue, wanted.group, GroupState::paused))
+  if (group_is_in_state(queue, wanted.group, GroupState::paused) == true)
     warn(common, "the group is still paused; `peerq group resume` lets it continue");
+  else if (was_parked == false)
+    warn(common, "no group with this id was parked");
 }
 
 }  // namespace

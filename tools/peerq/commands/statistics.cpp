@@ -28,9 +28,10 @@ std::string age_of(const QueueStatistics& statistics) {
 }
 
 /// No counter tells a group in a retry delay from one that is busy, so this looks at the first groups.
-bool has_blocked_group(const Queue& queue) {
+bool has_delayed_group(const Queue& queue) {
   const auto page = queue.allow_partial().list_groups({.max_groups = limits::page_max});
-  return page && std::ranges::any_of(page->groups, &GroupSummary::is_blocked);
+  return page &&
+         std::ranges::any_of(page->groups, [](const auto& one) { return one.held_until.has_value(); });
 }
 
 std::string held_by(const Queue& queue, const QueueStatistics& statistics) {
@@ -41,7 +42,7 @@ std::string held_by(const Queue& queue, const QueueStatistics& statistics) {
   if (statistics.held == 0) return "-";
   if (statistics.parked_groups != 0) return "parked group";
   if (statistics.paused_groups != 0) return "paused group";
-  return has_blocked_group(queue) ? "group retry" : "group";
+  return has_delayed_group(queue) ? "group retry" : "group";
 }
 
 Json main_counters(const std::string& queue, const QueueStatistics& now, const std::string& hold) {

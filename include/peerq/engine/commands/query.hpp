@@ -162,6 +162,8 @@ struct GroupInfo {
   bool paused = false;
   bool parked = false;
   WallTime held_until = {};
+  /// The first ready message of a group that is parked or has `held_until`.
+  std::optional<MessageId> blocked_by = {};
 };
 
 struct GroupPage {

@@ -248,6 +248,11 @@ class Inspector {
     info.open = row->ranks != 0;
     info.parked = row->parked;
     info.held_until = row->held_until;
+    if (!row->parked && row->held_until.ms == 0) return info;
+    if (const auto first = groups_.head_of(queue, named->group, row->levels)) {
+      const MessageKey key{queue.id, first->key.sequence};
+      info.blocked_by = require_message(tables_, key).id(key);
+    }
     return info;
   }
 

@@ -177,7 +177,10 @@ class Explanation:
 
 @dataclass(frozen=True)
 class GroupSummary:
-    """A message group. It is `open` if it has a message that its own state does not hold back."""
+    """A message group. It is `open` if it has a message that its own state does not hold back.
+
+    `blocked_by` is the id of the message at which a FIFO group has stopped. `Queue.get` tells why.
+    """
 
     group_id: str
     messages: int
@@ -187,6 +190,7 @@ class GroupSummary:
     paused: bool
     parked: bool
     held_until: datetime | None
+    blocked_by: str | None
 
 
 @dataclass(frozen=True)

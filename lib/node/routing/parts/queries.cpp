@@ -67,6 +67,7 @@ void join_equal_groups(std::vector<engine::GroupInfo>& groups) {
     total.ready += group.ready;
     total.in_flight += group.in_flight;
     total.held_until = std::max(total.held_until, group.held_until);
+    if (!total.blocked_by) total.blocked_by = group.blocked_by;
     total.open = total.open || group.open;
     total.paused = total.paused || group.paused;
     total.parked = total.parked || group.parked;

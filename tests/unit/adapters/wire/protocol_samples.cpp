@@ -40,7 +40,6 @@ PEERQ_FIELDS(engine::QueueStats, a, b, c, d, e, f)
 PEERQ_FIELDS(engine::MessagePage, a, b, c)
 PEERQ_FIELDS(engine::Hold, a, b, c, d)
 PEERQ_FIELDS(engine::Explanation, a, b, c)
-PEERQ_FIELDS(engine::GroupInfo, a, b, c, d, e, f, g, h)
 PEERQ_FIELDS(engine::GroupPage, a, b)
 PEERQ_FIELDS(engine::UserSummary, a, b, c, d, e, f, g)
 PEERQ_FIELDS(port::PeerEnvelopes, a)
@@ -63,6 +62,12 @@ PEERQ_FIELDS(port::PeerProgress, a, b, c)
 PEERQ_FIELDS(port::DiskUsage, a, b, c)
 PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
 #undef PEERQ_FIELDS
+
+/// Without `blocked_by`, which is tested through the API: golden frames are older.
+auto fields_of(auto& group, engine::GroupInfo*) {
+  auto& [a, b, c, d, e, f, g, h, blocked_by] = group;
+  return std::tie(a, b, c, d, e, f, g, h);
+}
 
 /// Without the deduplication ids, which are tested through the API: golden frames are older.
 auto fields_of(auto& message, engine::MessageInfo*) {
