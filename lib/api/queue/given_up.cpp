@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,6 +18,8 @@ struct NackedAttempt {
   std::uint32_t number = 0;
   /// A receipt has no receive count, only the number of its lease, which is never lower.
   bool is_exact = true;
+  /// A receipt does not tell it.
+  std::optional<std::string> group_id = {};
 };
 
 struct WaitingNacks {
@@ -38,18 +41,26 @@ bool can_settle(const QueueHandle& queue) {
   return queue.max_receives != nullptr && !queue.node->is_stranded() && !queue.node->ended();
 }
 
-void log_rejected_message(const QueueHandle& queue, MessageId id, std::string_view reason) {
-  queue.node->warn(fmt::format("queue {}: rejecting message {}, which parks or dead-letters it: {}",
-                               queue.name, to_string(id), shown_reason(reason)));
+/// What may follow. The queue's options decide, and the caller does not wait to read them.
+std::string consequence(std::optional<std::string_view> group_id) {
+  if (!group_id) return "dead-letters it, or parks it or its FIFO group";
+  if (group_id->empty()) return "parks or dead-letters it";
+  return fmt::format("dead-letters it, or parks it or its group '{}'", *group_id);
+}
+
+void log_rejected_message(const QueueHandle& queue, MessageId id, std::optional<std::string_view> group_id,
+                          std::string_view reason) {
+  queue.node->warn(fmt::format("queue {}: rejecting message {}, which {}: {}", queue.name, to_string(id),
+                               consequence(group_id), shown_reason(reason)));
 }
 
 void log_attempt_at_limit(const QueueHandle& queue, const NackedAttempt& attempt, std::string_view reason) {
   const std::uint32_t limit = queue.max_receives->value;
   if (limit == 0 || attempt.number < limit) return;
-  queue.node->warn(fmt::format(
-      "queue {}: message {} {} used its last attempt (`max_receives` is {}), which parks or "
-      "dead-letters it: {}",
-      queue.name, to_string(attempt.id), attempt.is_exact ? "has" : "may have", limit, shown_reason(reason)));
+  queue.node->warn(
+      fmt::format("queue {}: message {} {} used its last attempt (`max_receives` is {}), which {}: {}",
+                  queue.name, to_string(attempt.id), attempt.is_exact ? "has" : "may have", limit,
+                  consequence(attempt.group_id), shown_reason(reason)));
 }
 
 void log_waiting_nacks(const QueueHandle& queue, const WaitingNacks& waiting) {
@@ -89,7 +100,7 @@ void log_nacked_attempt(const HandlePointer& queue, const NackedAttempt& attempt
 void log_rejects(std::span<const Delivery> deliveries, std::string_view reason) {
   for (const Delivery& delivery : deliveries) {
     const QueueHandle& queue = *Access::state(delivery)->queue;
-    if (can_settle(queue)) log_rejected_message(queue, delivery.id(), reason);
+    if (can_settle(queue)) log_rejected_message(queue, delivery.id(), delivery.group_id(), reason);
   }
 }
 
@@ -97,14 +108,18 @@ void log_reject(const QueueHandle& queue, std::string_view receipt, std::string_
   if (!can_settle(queue)) return;
   const auto parts = queue.node->sealer().open(receipt);
   if (parts && parts->queue == queue.id)
-    log_rejected_message(queue, {parts->queue, parts->lease.sequence}, reason);
+    log_rejected_message(queue, {parts->queue, parts->lease.sequence}, std::nullopt, reason);
 }
 
 void log_last_attempts(std::span<const Delivery> deliveries, std::string_view reason) {
   if (deliveries.empty()) return;
   const HandlePointer& queue = Access::state(deliveries.front())->queue;
-  for (const Delivery& delivery : deliveries)
-    log_nacked_attempt(queue, {delivery.id(), delivery.receive_count()}, reason);
+  for (const Delivery& delivery : deliveries) {
+    const NackedAttempt attempt{.id = delivery.id(),
+                                .number = delivery.receive_count(),
+                                .group_id = std::string(delivery.group_id())};
+    log_nacked_attempt(queue, attempt, reason);
+  }
 }
 
 void log_last_attempt(const HandlePointer& queue, std::string_view receipt, std::string_view reason) {

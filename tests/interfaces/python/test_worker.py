@@ -121,6 +121,13 @@ class BothForms:
         self.assertEqual(self.log().count("is parked"), 1)
         self.assertNotRegex(self.log(), "\x1b|\nERROR")
 
+    def test_a_parked_group_is_logged(self):
+        self.jobs = self.service.queue("ordered", type="fifo", max_receives=2, retry_base=0.01)
+        sent = self.jobs.send("job", group_id="ann")
+        self.in_background(lambda _: 1 / 0)
+        wait_until(lambda: f"job {sent.id} waits in the parked group 'ann'" in self.log(), "the log line")
+        self.assertEqual(self.log().count("parked group"), 1)
+
     def test_the_handler_may_settle_and_dead_letters_are_logged(self):
         actions = {"ack": peerq.Message.ack, "reject": peerq.Message.reject}
         self.service.queue("jobs", dead_letter_queue="failed").send_batch([*actions, "raise"])

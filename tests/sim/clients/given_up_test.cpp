@@ -33,6 +33,19 @@ TEST_CASE("S125 a burst of nacks reads the queue's max_receives once, and each o
         std::ssize(deliveries));
 }
 
+TEST_CASE("S125 the log names the group that a reject or a last attempt may park") {
+  NodeRig rig;
+  const Queue queue = rig.create("jobs", {.type = QueueType::fifo, .max_receives = 1});
+  for (const char* group : {"ann", "bob"}) queue.send("job", {.group_id = group}).value();
+  queue.receive().value().at(0).reject("gone").value();
+  queue.receive().value().at(0).nack({.reason = "busy"}).value();
+  rig.run_for(1s);
+
+  const auto lines = rig.observer()->lines(LogLevel::warning);
+  for (const char* end : {"its group 'ann': gone", "its group 'bob': busy"})
+    CHECK(std::ranges::count_if(lines, [end](const std::string& line) { return line.ends_with(end); }) == 1);
+}
+
 TEST_CASE("S125 each form of a nack or a reject logs its message once") {
   NodeRig rig;
   const Queue queue = rig.create("jobs", {.max_receives = 1});

@@ -61,8 +61,13 @@ def _final_place(queue: QueueManagement, message: Message) -> str | None:
     """Says where a message is that will not be retried. The answer to a nack does not, but a lookup does."""
     with contextlib.suppress(MessageNotFound):
         found = queue.get(message.id, timeout=_LOOKUP_SECONDS)
+        reason = found.last_error or "no reason given"
         if found.status == "parked":
-            return f"is parked until it is kicked: {found.last_error or 'no reason given'}"
+            return f"is parked until it is kicked: {reason}"
+        if found.status == "ready" and found.group_id is not None:
+            holds = queue.explain(message.id, timeout=_LOOKUP_SECONDS).holds
+            if any(hold.kind == "group_parked" for hold in holds):
+                return f"waits in the parked group {found.group_id!r} until that is resumed: {reason}"
         if found.status != "moving":
             return None
     # It has left the queue, possibly through a successful retry. A lookup in the dead-letter queue would need
