@@ -221,6 +221,12 @@ groups() {
   same "$(peerq --json group list q --state parked | field group_id)" b
   same "$(peerq --json group list q --state parked | field blocked_by)" \
     "$(peerq --json list q | tail -1 | field id)"
+  for search in 'list q --state parked' 'dead-letter reasons q --parked' 'kick q --all'; do
+    expect 0 'has 1 parked group: see `peerq group list q`' peerq $search
+  done
+  expect 6 'is not parked, but its group b is' peerq kick q "$(peerq --json list q | tail -1 | field id)"
+  expect 0 'no group with this id was parked' peerq group unpark q mistyped
+  expect 0 'no group with this id was paused' peerq group resume q mistyped
   expect 0 'still parked' peerq group resume q b
   expect 0 '^unparked group b of q$' peerq group unpark q b
   expect 0 ' paused group$' peerq stats q

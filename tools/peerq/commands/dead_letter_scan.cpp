@@ -189,6 +189,7 @@ void DeadLetterScan::warn_of_own_attribute() const {
 }
 
 void DeadLetterScan::warn_of_failures_elsewhere() const {
+  warn_of_parked_groups(common_, queue_);
   if (filter().parked) return;
   if (const auto options = queue_.options(); options && !options->dead_letter_queue.empty()) {
     warn(common_, fmt::format("the dead letters of {0} are in queue {1}: "

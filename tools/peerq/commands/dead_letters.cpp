@@ -258,7 +258,7 @@ void confirm_bulk_action(const Common& common, const Queue& queue, const BulkAct
 void change_dead_letters(const Common& common, const Queue& queue, const DeadLetterArguments& wanted,
                          const BulkAction& action) {
   if (wanted.all == wanted.flags.any_given())
-    refuse_usage("give either a filter, such as --reason-id, --text or --id, or --all, but not both");
+    refuse_usage("give either a filter, such as --reason-id, --text or --id, or --all");
   const DeadLetterFilter filter = wanted.flags.filter();
   if (filter.parked && !wanted.target.empty())
     refuse_usage("--to cannot be combined with --parked: a parked message is retried in its own queue");

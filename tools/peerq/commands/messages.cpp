@@ -170,6 +170,7 @@ void list_messages(const Common& common, const Queue& queue, const BrowseArgumen
       });
   missing.check();
   if (listed == 0) hint_on_terminal(common, status ? "No message is in this state." : "The queue is empty.");
+  if (listed == 0 && status == MessageStatus::parked) warn_of_parked_groups(common, queue);
   if (wanted.stale) say(common, fmt::format("as of entry {}", applied));
 }
 

@@ -58,6 +58,13 @@ void hint_on_terminal(const Common& common, std::string_view text) {
   if (!common.json && ::isatty(STDOUT_FILENO) == 1) std::cerr << printable(text) << '\n';
 }
 
+void warn_of_parked_groups(const Common& common, const Queue& queue) {
+  const auto counters = queue.statistics();
+  if (!counters || counters->parked_groups == 0) return;
+  warn(common, fmt::format("queue {0} has {1}: see `peerq group list {0}`", queue.name(),
+                           count_with_noun(counters->parked_groups, "parked group")));
+}
+
 std::string cause_of_error(const Error& error) {
   return error.detail.empty() ? std::string(peerq::text_of(error.code)) : error.detail;
 }

@@ -29,6 +29,9 @@ std::string count_with_noun(std::uint64_t count, std::string_view noun);
 /// Writes one line to standard error, but only if a person is watching the output.
 void hint_on_terminal(const Common& common, std::string_view text);
 
+/// For a search that has found no parked message: those of a parked FIFO group count as ready.
+void warn_of_parked_groups(const Common& common, const Queue& queue);
+
 /// The error's detail, or the meaning of its code if it has no detail.
 std::string cause_of_error(const Error& error);
 

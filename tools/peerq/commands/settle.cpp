@@ -179,6 +179,7 @@ void kick_all_parked(const Common& common, const Queue& queue) {
   }
   end_progress();
   say(common, fmt::format("kicked {}", kicked), {{"kicked", kicked}});
+  if (kicked == 0) warn_of_parked_groups(common, queue);
 }
 
 void kick_by_id(const Common& common, const Queue& queue, const SettleArguments& wanted) {
@@ -190,10 +191,11 @@ void kick_by_id(const Common& common, const Queue& queue, const SettleArguments&
     const auto kicked = queue.kick({&id, 1});
     if (!kicked) return kicked.error();
     if (*kicked == 1) return true;
-    const auto message = queue.get(id);
+    const auto message = queue.explain(id);
     if (message.error() == errc::message_not_found) return message_is_absent(queue, text);
-    const std::string state =
-        message ? fmt::format("; its state is {}", detail::enum_word(message->status)) : "";
+    std::string state = message ? fmt::format("; its state is {}", detail::enum_word(message->status)) : "";
+    if (message && std::ranges::count(message->holds, HoldKind::group_parked, &Hold::kind) != 0)
+      state = fmt::format(", but its group {} is: see `peerq group unpark`", printable(message->group_id));
     return Error(errc::message_not_found, fmt::format("message {} is not parked{}", text, state));
   });
 }
