@@ -61,7 +61,7 @@ def to_bytes(value: object, what: str) -> bytes:
             raise
     if isinstance(value, (bytearray, memoryview)):
         return bytes(value)
-    advice = "; encode it, for example with json.dumps" if isinstance(value, (dict, list)) else ""
+    advice = "; encode it, as send_json does with json.dumps" if isinstance(value, (dict, list)) else ""
     raise TypeError(f"{what} must be bytes or a str, not {type(value).__name__}{advice}")
 
 
