@@ -234,13 +234,15 @@ run_in_bare_root() {
     bash -o pipefail -c "cd /peerq && ./run $* 2>&1 | tee /$1.log"
 }
 
-# readme_in_bare_root SUITE: the README's two commands and the other tests of their tree, in a clone of the
+# readme_in_bare_root SUITE: the README's commands and the other tests of their tree, in a clone of the
 # commit, on a system with only git.
 readme_in_bare_root() {
   make_bare_root "$1" git
   in_git bundle create --quiet "$bare_root/peerq.bundle" HEAD
   tests/release/platforms/bare_root.sh run "$bare_root" git -c advice.detachedHead=false clone -q \
     /peerq.bundle /peerq
+  run_in_bare_root example hello
+  grep -x 'received: hello' "$bare_root/example.log"
   run_in_bare_root demo
   tail -n 1 "$bare_root/demo.log" | grep -x 'lost 0'
   run_in_bare_root test
