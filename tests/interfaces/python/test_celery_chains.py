@@ -101,22 +101,12 @@ class ChainCase(CeleryCase):
         self.serve()
         self.check_ends(f"an outage of {seconds} s")
 
-
-class Chains(ChainCase):
-    def test_a_short_outage(self):
-        self.check_outage(14 if IS_LONG else 6)
-
-    def test_a_full_disk(self):
-        size = 32 * 2**20 + CHAINS * len(WORKERS) * 16 * 2**10
-        self.serve(wrapper=["unshare", "--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK, size])
-        self.connect()
-        self.send_all(range(CHAINS))
-        ballast = self.service.queue("ballast")
+    def check_full_disk(self, numbers):
+        """The workers get these chains when the disk is full."""
         for queue in WORKERS:
             self.service.open_queue(queue).pause()
-        self.start_workers()
-        for worker in self.workers:
-            worker.wait_for("active tasks")
+        self.send_all(numbers)
+        ballast = self.service.queue("ballast")
         fill(ballast)
         for queue in WORKERS:
             self.service.open_queue(queue).resume()
@@ -126,8 +116,26 @@ class Chains(ChainCase):
             time.sleep(0.05)
         ballast.purge()
         self.check_ends("a full disk")
-        for worker in self.workers:
-            self.assertIn("a task waits for room", worker.output())
+
+
+class Chains(ChainCase):
+    def test_a_short_outage(self):
+        self.check_outage(14 if IS_LONG else 6)
+
+    def test_a_full_disk(self):
+        size = 32 * 2**20 + CHAINS * len(WORKERS) * 16 * 2**10
+        self.serve(wrapper=["unshare", "--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK, size])
+        self.connect()
+        self.send_all([0])
+        self.start_workers()
+        for queue in WORKERS:
+            self.wait_for_line(f"last {queue} 0")
+        # The disk gets room back now and then, so all sends of a worker can fit between two fills.
+        for first in range(1, 5 * CHAINS, CHAINS):
+            self.check_full_disk(range(first, first + CHAINS))
+            if all("a task waits for room" in worker.output() for worker in self.workers):
+                return
+        self.fail("a worker has never waited for room")
 
 
 class LongOutage(ChainCase):
