@@ -190,10 +190,8 @@ TEST_CASE("api consumer: those behind a message whose lease is lost are not hand
                       const Seen::Handling handling(seen, delivery);
                       if (delivery.body() == "2" && delivery.attempt() == 1) {
                         told = await_stop(lease_lost);
-                        eventually([&] {
-                          const QueueStatistics now = line.queue.statistics().value();
-                          return now.ready + now.redelivered > 0;
-                        });
+                        // Until the message has been leased again, this attempt could still delete it.
+                        eventually([&] { return line.queue.statistics().value().redelivered > 0; });
                         std::this_thread::sleep_for(300ms);  // in which no other handler may begin
                       }
                       if (delivery.body() > "2")
