@@ -1,5 +1,5 @@
 # peerq: an embeddable durable message queue. docs/manual/start/installing.md has the options and targets.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # The version is defined in peerq/version.hpp.
 set(version_header "${CMAKE_CURRENT_SOURCE_DIR}/include/peerq/version.hpp")
@@ -8,6 +8,9 @@ file(STRINGS "${version_header}" version_parts REGEX "^#define PEERQ_VERSION_(MA
 list(TRANSFORM version_parts REPLACE "[^0-9]" "")
 list(JOIN version_parts "." header_version)
 project(peerq VERSION ${header_version} DESCRIPTION "Embeddable durable message queue" LANGUAGES C CXX)
+
+# peerq has no modules. Scanning for them would slow the build, and clang needs another program for it.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 # First, because an enclosing project may have find modules of the same names.
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")

@@ -51,9 +51,9 @@ if(PEERQ_SANITIZE)
   endif()
 endif()
 
-# The language level, visibility and warnings of a target of ours.
+# The language level, visibility and warnings of a target of ours. The public headers need only C++20.
 function(peerq_target target)
-  target_compile_features(${target} PUBLIC cxx_std_20)
+  target_compile_features(${target} PUBLIC cxx_std_20 PRIVATE cxx_std_23 c_std_23)
   set_target_properties(${target} PROPERTIES
     CXX_EXTENSIONS OFF
     C_VISIBILITY_PRESET hidden

@@ -275,8 +275,7 @@ class SqsFeatureCaller {
     std::string members = R"("Entries":[)";
     for (const std::string& entry : entries) members.append(entry).append(",");
     members.back() = ']';
-    require(call(action, members).find("SenderFault") == std::string_view::npos,
-            "an entry of a batch failed");
+    require(!call(action, members).contains("SenderFault"), "an entry of a batch failed");
   }
 
   HttpConnection connection_;

@@ -216,8 +216,7 @@ void measure_at_depth(Session& session, const char* depth_name, std::size_t dept
       for (const Interface& interface : interfaces) {
         const auto name =
             fmt::format("{}/{}/{}/{}", feature_names[feature], interface.name, size.name, depth_name);
-        if (interface.lacks.find(feature_names[feature]) != std::string_view::npos || !session.begins(name))
-          continue;
+        if (interface.lacks.contains(feature_names[feature]) || !session.begins(name)) continue;
         if (!backlog) backlog.emplace(session.settings(), depth);
         measure_row(session, name, *backlog, interface,
                     backlog->make_job(static_cast<Feature>(feature), size, session.settings()));

@@ -22,7 +22,7 @@ constexpr auto page_refresh_interval = 2s;
 void wait_for_totals(HttpConnection& connection, std::size_t ready) {
   const std::string total = fmt::format(R"("ready":"{}")", ready);
   const auto deadline = Clock::now() + 2min;
-  while (connection.call_dashboard("overview", "{}").find(total) == std::string_view::npos) {
+  while (!connection.call_dashboard("overview", "{}").contains(total)) {
     require(Clock::now() < deadline, "the dashboard does not count all messages");
     std::this_thread::sleep_for(page_refresh_interval);
   }
@@ -48,7 +48,7 @@ void run_dashboard_case(Session& session) {
     const auto begin = Clock::now();
     const std::string_view reply = connection.call_dashboard("overview", arguments);
     const double milliseconds = seconds_since(begin) * 1'000;
-    require(reply.find(fmt::format(R"("matching":{},)", matching)) != std::string_view::npos,
+    require(reply.contains(fmt::format(R"("matching":{},)", matching)),
             "the dashboard lists another number of queues");
     return milliseconds;
   };

@@ -25,7 +25,7 @@ using namespace std::chrono_literals;
 std::string_view scrape_once(HttpConnection& connection) {
   connection.write("GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
   const std::string_view page = connection.read();
-  require(page.find(R"(queue="bench")") != std::string_view::npos, "the metrics lack the queue");
+  require(page.contains(R"(queue="bench")"), "the metrics lack the queue");
   return page;
 }
 

@@ -73,7 +73,7 @@ std::string_view HttpConnection::read() {
   constexpr std::string_view blank_line = "\r\n\r\n";
   const auto received = [this] { return std::string_view(buffer_.data(), filled_); };
   filled_ = 0;
-  while (received().find(blank_line) == std::string_view::npos) read_more();
+  while (!received().contains(blank_line)) read_more();
   const std::size_t head_size = received().find(blank_line) + blank_line.size();
   const std::size_t size = head_size + content_length(received().substr(0, head_size));
   while (filled_ < size) read_more();

@@ -63,7 +63,7 @@ class SqsCaller {
       parameters.append(R"(",")").append(member).append(R"(":")").append(values[i]).append(R"("})");
     }
     const std::string_view response = call(action, parameters.append("]}"));
-    if (response.find("SenderFault") != std::string_view::npos) {
+    if (response.contains("SenderFault")) {
       throw CannotMeasure(fmt::format("an entry of a batch failed: {}", response));
     }
   }

@@ -36,7 +36,7 @@ std::uint64_t offer_batch(const Queue& queue, Ledger& ledger, std::uint64_t coun
     const Error error = results ? (*results)[i].error() : results.error();
     if (error == errc::storage_full || error == errc::no_quorum) continue;
     // A retry was refused. The message is not counted, although its first attempt may have stored it.
-    if (error == errc::outcome_unknown && error.detail.find("storage_full") != std::string::npos) continue;
+    if (error == errc::outcome_unknown && error.detail.contains("storage_full")) continue;
     if (error != errc::ok) throw CannotMeasure(error.text());
     ledger.acknowledge(messages[i]);
     ++stored;

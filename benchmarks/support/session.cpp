@@ -66,7 +66,7 @@ bool is_selected_by(std::string_view only, const std::string& name) {
   const std::string delimited = '^' + name + '$';
   for (;;) {
     const std::size_t bar = only.find('|');
-    if (delimited.find(only.substr(0, bar)) != std::string::npos) return true;
+    if (delimited.contains(only.substr(0, bar))) return true;
     if (bar == std::string_view::npos) return false;
     only.remove_prefix(bar + 1);
   }

@@ -40,8 +40,7 @@ constexpr std::array<Unit, 1> count_units{{{"k", 1'000}}};
 std::uint64_t size_of_unit(std::span<const Unit> units, std::string_view name, std::uint64_t bare) {
   if (name.empty()) return bare;
   for (const Unit& unit : units) {
-    if (fmt::format(" {} ", unit.names).find(fmt::format(" {} ", name)) != std::string::npos)
-      return unit.size;
+    if (fmt::format(" {} ", unit.names).contains(fmt::format(" {} ", name))) return unit.size;
   }
   return 0;
 }

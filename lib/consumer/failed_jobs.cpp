@@ -296,7 +296,7 @@ bool is_held_back_job(const Delivery& delivery, std::string_view reason, const E
   if (error == recorded.code && (error.detail.empty() || error.detail == recorded.detail)) return true;
   if (reason.empty() || reason == name_of(recorded.code) || reason.ends_with(text_of(recorded.code)))
     return true;
-  return !recorded.detail.empty() && reason.find(recorded.detail) != std::string_view::npos;
+  return !recorded.detail.empty() && reason.contains(recorded.detail);
 }
 
 JobEnd job_end_of_exit(std::uint8_t status) {

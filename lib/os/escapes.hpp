@@ -39,7 +39,7 @@ inline std::string escape_bytes(std::string_view text, std::string_view reserved
   std::string escaped;
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
-    if (byte >= ' ' && byte <= '~' && reserved.find(c) == std::string_view::npos) {
+    if (byte >= ' ' && byte <= '~' && !reserved.contains(c)) {
       escaped += c;
     } else {
       escaped += "\\x" + detail::to_hex({&c, 1});

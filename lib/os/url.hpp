@@ -74,9 +74,7 @@ struct Url {
  private:
   static bool is_letter(char c) noexcept { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
   static bool is_digit(char c) noexcept { return c >= '0' && c <= '9'; }
-  static bool is_among(char c, std::string_view set) noexcept {
-    return set.find(c) != std::string_view::npos;
-  }
+  static bool is_among(char c, std::string_view set) noexcept { return set.contains(c); }
 
   static bool is_scheme(std::string_view text) noexcept {
     return !text.empty() && is_letter(text[0]) && std::ranges::all_of(text, [](char c) {

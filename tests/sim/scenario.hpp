@@ -48,7 +48,7 @@ auto repeat_until_quorum(SimRig& rig, Milliseconds pause, Call call) {
 inline void check_error(const Error& error, errc code, std::string_view part_of_detail) {
   CAPTURE(error.text(), part_of_detail);
   CHECK(error == code);
-  CHECK(error.detail.find(part_of_detail) != std::string::npos);
+  CHECK(error.detail.contains(part_of_detail));
 }
 
 /// A callback that keeps the codes of asynchronous calls, in the order in which they end. Copies share the

@@ -91,7 +91,7 @@ bool set_socket_mode(const std::string& path, mode_t mode) {
 
 Result<std::string> path_of(const std::string& address) {
   if (!address.starts_with(scheme) || address.size() <= scheme.size() + 1 || address[scheme.size()] != '/' ||
-      address.ends_with('/') || address.find('\0') != std::string::npos) {
+      address.ends_with('/') || address.contains('\0')) {
     return Error(errc::invalid_argument,
                  "the address must be shm:// followed by an absolute path, not \"" + address + "\"");
   }

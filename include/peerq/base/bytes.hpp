@@ -44,11 +44,7 @@ class SharedBytes {
 
   /// Returns a new buffer of `size` bytes and a writable view of it. Fill the buffer before sharing it.
   static std::pair<SharedBytes, std::span<std::byte>> allocate(std::size_t size) {
-#ifdef __cpp_lib_smart_ptr_for_overwrite
     auto words = std::make_shared_for_overwrite<std::uint64_t[]>((size + 7) / 8);
-#else  // libstdc++ 11
-    std::shared_ptr<std::uint64_t[]> words(new std::uint64_t[(size + 7) / 8]);
-#endif
     auto* data = reinterpret_cast<std::byte*>(words.get());
     return {SharedBytes(std::move(words), Bytes(data, size)), std::span<std::byte>(data, size)};
   }

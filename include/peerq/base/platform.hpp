@@ -12,11 +12,11 @@
 #elif __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
 #include <peerq supports only little-endian targets>
 #elif __cplusplus < 202002L
-#include <peerq needs C++20: compile with -std=c++20, and with g++ 11, clang 16 or newer>
+#include <peerq needs C++20: compile with -std=c++20, and with g++ 12, clang 16 or newer>
 #endif
 
 #include <version>
 
-#ifndef __cpp_lib_jthread
-#include <peerq needs a standard library with std::stop_token: libstdc++ 11, libc++ 20 or newer>
+#if !defined(__cpp_lib_jthread) || !defined(__cpp_lib_smart_ptr_for_overwrite)
+#include <peerq needs the standard library of C++20: libstdc++ 12, libc++ 20 or newer>
 #endif

@@ -57,7 +57,7 @@ bool take_server(Bytes& rest, Server& server) {
 
 bool is_valid_configuration(const std::vector<Server>& servers) {
   for (const Server& server : servers) {
-    if (server.id == PeerId(0) || server.address.find('\0') != std::string::npos) return false;
+    if (server.id == PeerId(0) || server.address.contains('\0')) return false;
   }
   return !servers.empty() && distinct(servers);
 }

@@ -42,9 +42,9 @@ Error credentials_io_error(const std::string& path, std::string_view what) {
 /// Any later error quotes the path, so it must not be the secret itself, as a secret store provides it.
 Result<void> check_credentials_path(const std::string& path) {
   constexpr std::string_view heading_in_base64 = "cGVlcnEgY2x1c3RlciBjcmVkZW50aWFscyAx";
-  if (path.empty() || path.find('\0') != std::string::npos)
+  if (path.empty() || path.contains('\0'))
     return Error(errc::invalid_argument, "the path of the credentials file is empty or has a NUL character");
-  if (path.find("-----BEGIN ") != std::string::npos || path.find(heading_in_base64) != std::string::npos)
+  if (path.contains("-----BEGIN ") || path.contains(heading_in_base64))
     return Error(errc::invalid_argument, "give the path of the credentials file, not its contents");
   return {};
 }
@@ -81,7 +81,7 @@ Result<port::Secret> read_credentials_text(const std::string& path, int file, st
 
 /// A byte-order mark or a comment may come first.
 bool has_credentials_heading(std::string_view text) {
-  return text.substr(0, text.find("-----BEGIN ")).find(credentials_heading) != std::string_view::npos;
+  return text.substr(0, text.find("-----BEGIN ")).contains(credentials_heading);
 }
 
 /// Returns the next PEM block with this label, and removes everything up to its end. Empty if there is none.
@@ -96,7 +96,7 @@ std::string_view take_pem_block(std::string_view& text, std::string_view label) 
 }
 
 Error other_kind_of_file(const std::string& path, std::string_view text) {
-  const auto has = [text](std::string_view part) { return text.find(part) != std::string_view::npos; };
+  const auto has = [text](std::string_view part) { return text.contains(part); };
   if (text.empty()) return credentials_error(path, "is empty; copy it again");
   if (const std::string problem = text_file_problem(text); !problem.empty())
     return credentials_error(path, "cannot be read: " + problem);

@@ -21,7 +21,7 @@ Result<OriginFile> read_origin_file(const std::string& directory) {
   const auto text = read_short_file(directory + "/ORIGIN", origin_file_size_max);
   if (!text) return text.error();
   OriginFile out;
-  for (std::string_view rest = *text; rest.find('\n') != std::string_view::npos;) {
+  for (std::string_view rest = *text; rest.contains('\n');) {
     const std::string_view line = rest.substr(0, rest.find('\n'));
     rest.remove_prefix(line.size() + 1);
     const std::string_view value = line.substr(line.find(' ') + 1);

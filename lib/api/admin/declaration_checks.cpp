@@ -26,8 +26,7 @@ void add_distinct_subject(std::string_view subject, Subjects& all) {
 std::string_view before_wildcard_word(std::string_view subject, std::string_view wildcards) {
   for (std::size_t begin = 0; begin < subject.size();) {
     const std::size_t end = std::min(subject.find_first_of("./", begin), subject.size());
-    if (end == begin + 1 && wildcards.find(subject[begin]) != std::string_view::npos)
-      return subject.substr(0, begin);
+    if (end == begin + 1 && wildcards.contains(subject[begin])) return subject.substr(0, begin);
     begin = end + 1;
   }
   return subject;

@@ -45,7 +45,7 @@ constexpr std::string_view units =
     " milliseconds minutes ms records results retries rows s sec seconds secs times tokens usd ";
 
 bool contain(std::string_view list, std::string_view word) {
-  return !word.empty() && list.find(' ' + detail::folded_for_search(word) + ' ') != std::string_view::npos;
+  return !word.empty() && list.contains(' ' + detail::folded_for_search(word) + ' ');
 }
 
 }  // namespace reason_words
@@ -62,12 +62,12 @@ std::string_view first_reason_word(std::string_view text) {
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (is_reason_alphanumeric(text[i])) {
       length = i + 1;
-    } else if (i == 0 || std::string_view("-_.+@").find(text[i]) == std::string_view::npos) {
+    } else if (i == 0 || !std::string_view("-_.+@").contains(text[i])) {
       break;
     }
   }
   const std::string_view word = text.substr(0, length);
-  if (word.find('@') != std::string_view::npos) return word;
+  if (word.contains('@')) return word;
   // A name such as "urllib3.ReadTimeout" is two words.
   for (std::size_t i = 1; i + 1 < length; ++i) {
     if (word[i] == '.' && is_reason_alphanumeric(word[i - 1]) && !is_reason_digit(word[i + 1]))
@@ -209,7 +209,7 @@ bool is_reason_amount(std::string_view pattern, std::string_view word, std::stri
 /// Whether a word with digits tells failures apart. `pattern` is what precedes it, and `rest` what follows.
 /// Neither's ids matter, so the pattern of a pattern is that pattern.
 bool is_error_code(std::string_view pattern, std::string_view word, std::string_view rest) {
-  if (word.find('@') != std::string_view::npos) return false;
+  if (word.contains('@')) return false;
   if (word.ends_with("Error") || word.ends_with("Exception")) return true;
   // "HTTP/# 503" stands for version 1.1 alone, whose group the other versions must not join.
   if (word == "1.1") return false;

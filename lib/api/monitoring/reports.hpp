@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "peerq/base/bytes.hpp"
@@ -32,7 +33,7 @@ class ReportCodec {
     if constexpr (std::is_integral_v<T>) {
       archive_.field(value);
     } else if constexpr (std::is_enum_v<T>) {
-      auto number = static_cast<std::underlying_type_t<T>>(value);
+      auto number = std::to_underlying(value);
       archive_.field(number);
       value = static_cast<T>(number);
     } else {

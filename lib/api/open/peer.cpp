@@ -112,8 +112,7 @@ Error invalid_cluster_option(std::string_view option, std::string detail) {
 /// `address` is the value of `option`, or one of its values.
 Error check_cluster_address(const PeerSetup& setup, std::string_view option, const std::string& address) {
   const ClusterOptions& options = setup.options;
-  if (address.find('\0') != std::string::npos)
-    return invalid_cluster_option(option, "an address contains a NUL character");
+  if (address.contains('\0')) return invalid_cluster_option(option, "an address contains a NUL character");
   if (remote::transport_for(setup.transports, address) == nullptr)
     return invalid_cluster_option(option, remote::no_transport_text(address));
   if (address.starts_with("tcp://") && options.key_file.empty() && !options.insecure) {

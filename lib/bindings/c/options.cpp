@@ -98,8 +98,7 @@ void OptionReader::bytes(std::string_view name, std::string& to) {
 
 void OptionReader::text(std::string_view name, std::string& to) {
   bytes(name, to);
-  if (to.find('\0') != std::string::npos)
-    refuse(errc::invalid_argument, fmt::format("{} must not contain a zero byte", name));
+  if (to.contains('\0')) refuse(errc::invalid_argument, fmt::format("{} must not contain a zero byte", name));
 }
 
 void OptionReader::flag(std::string_view name, bool& to) {

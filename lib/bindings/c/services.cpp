@@ -329,7 +329,7 @@ int peerq_connect(const char* addresses, const peerq_options* options, peerq_ser
     auto log = std::make_unique<ServiceLog>(options, source);
     bool celery_rules = false;
     const ClientOptions client = read_client_options(options, *log, celery_rules);
-    const bool uses_tls = std::string_view(addresses).find("tls://") != std::string_view::npos ||
+    const bool uses_tls = std::string_view(addresses).contains("tls://") ||
                           !client.tls.authority_file.empty() || !client.tls.certificate_file.empty();
     auto connected = Client::connect(list, client);
     if (connected && celery_rules) detail::trust_declarations(*connected);

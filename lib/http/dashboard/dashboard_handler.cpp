@@ -225,7 +225,7 @@ Result<Json> parse_arguments(const Request& request) {
     return Error(errc::invalid_argument, "the request is larger than " + std::to_string(kib_max) + " KiB");
   Json arguments = Json::parse(body, nullptr, false);
   // The parser takes a NUL for the end of its input.
-  if (body.find('\0') != std::string::npos || !arguments.is_object() ||
+  if (body.contains('\0') || !arguments.is_object() ||
       std::any_of(arguments.begin(), arguments.end(),
                   [](const Json& value) { return value.is_structured(); }))
     return Error(errc::invalid_argument, "the request must be a JSON object of strings");

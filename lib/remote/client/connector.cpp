@@ -40,7 +40,7 @@ constexpr std::size_t balancer_retries = 3;
 /// Adds the address to the error, unless the transport has done so.
 Error with_address(const std::string& given, Error why) {
   const std::string address = os::without_password(given);
-  if (why.detail.find(address) != std::string::npos) return why;
+  if (why.detail.contains(address)) return why;
   return {why.code, address + ": " + (why.detail.empty() ? std::string(text_of(why.code)) : why.detail)};
 }
 

@@ -31,7 +31,7 @@ std::string_view host_of(std::string_view address) {
 bool same_ipv6_address(const std::string& a, const std::string& b) {
   std::array<unsigned char, 16> a_bytes{};
   std::array<unsigned char, 16> b_bytes{};
-  return a.find('\0') == std::string::npos && ::inet_pton(AF_INET6, a.c_str(), a_bytes.data()) == 1 &&
+  return !a.contains('\0') && ::inet_pton(AF_INET6, a.c_str(), a_bytes.data()) == 1 &&
          ::inet_pton(AF_INET6, b.c_str(), b_bytes.data()) == 1 && a_bytes == b_bytes;
 }
 
@@ -43,8 +43,8 @@ bool same_host(std::string_view a, std::string_view b) {
 /// The `*` in `*.example.com` stands for exactly one label, and never matches an IP address (RFC 6125).
 bool matches_wildcard(std::string_view name, std::string_view host) {
   const std::size_t dot = host.find('.');
-  const bool is_numeric = host.find_first_not_of("0123456789.") == std::string_view::npos ||
-                          host.find(':') != std::string_view::npos;
+  const bool is_numeric =
+      host.find_first_not_of("0123456789.") == std::string_view::npos || host.contains(':');
   return name.starts_with("*.") && !is_numeric && dot != 0 && dot != std::string_view::npos &&
          same_host(name.substr(1), host.substr(dot));
 }

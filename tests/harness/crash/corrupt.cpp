@@ -84,8 +84,8 @@ T& shared() {
 bool says_damage(const Error& error) {
   // A logged entry that hit corruption when it was applied.
   if (error == errc::outcome_unknown) {
-    return error.detail.find("could not be applied: corrupt") != std::string::npos ||
-           error.detail.find("could not be returned: corrupt") != std::string::npos;
+    return error.detail.contains("could not be applied: corrupt") ||
+           error.detail.contains("could not be returned: corrupt");
   }
   return error == errc::corrupt || error == errc::data_dir_unsupported || error == errc::version_mismatch ||
          error == errc::node_failed;

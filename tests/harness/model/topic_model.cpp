@@ -144,7 +144,7 @@ class TopicModelRun {
       reference_ = before;
       call.expected = "queue_full";
     }
-    if (call.expected.find("queue_full") != std::string::npos) ++result_.refused;
+    if (call.expected.contains("queue_full")) ++result_.refused;
     const bool crashes = dice_.chance(8);
     if (crashes) crash_soon();
     std::string answer;

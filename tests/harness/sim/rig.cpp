@@ -185,7 +185,7 @@ std::size_t SimRig::lines_starting(std::size_t peer, LogLevel level, std::string
 }
 
 std::size_t SimRig::lines_containing(std::size_t peer, LogLevel level, std::string_view text) const {
-  const auto matches = [text](const std::string& line) { return line.find(text) != std::string::npos; };
+  const auto matches = [text](const std::string& line) { return line.contains(text); };
   return static_cast<std::size_t>(std::ranges::count_if(observer(peer).lines(level), matches));
 }
 

@@ -12,7 +12,7 @@ namespace peerq::test {
 /// Flips one bit in each occurrence of `text`, because free pages may hold older copies of it.
 inline void flip_bit_in(const std::string& path, const std::string& text) {
   std::string bytes = read_file(path);
-  if (bytes.find(text) == std::string::npos) throw std::runtime_error(path + " does not contain " + text);
+  if (!bytes.contains(text)) throw std::runtime_error(path + " does not contain " + text);
   for (auto at = bytes.find(text); at != std::string::npos; at = bytes.find(text, at + 1))
     bytes[at + text.size() / 2] ^= 0x10;
   write_file(path, bytes);

@@ -22,7 +22,7 @@ bool keeps_waiting(const Queue& queue, std::string_view detail) {
   return eventually([&] {
     const Error error = queue.wait_until_empty({.timeout = 30ms}).error();
     REQUIRE(error == errc::timeout);
-    return error.detail.find(detail) != std::string::npos;
+    return error.detail.contains(detail);
   });
 }
 
@@ -161,7 +161,7 @@ TEST_CASE("S113 the wait needs the right to look, and warns of a paused queue", 
   CHECK(queue.wait_until_empty());
   queue.send("a").value();
   CHECK(keeps_waiting(queue, "is paused"));
-  CHECK(log->warnings().find("is paused") != std::string::npos);
+  CHECK(log->warnings().contains("is paused"));
 }
 
 TEST_CASE("S113 a coroutine handler cannot wait for its own queue either", "[api][asio]") {
@@ -203,7 +203,7 @@ TEST_CASE("S113 a client waits through a restart of its server, and logs why", "
   node.close().value();
   auto drained =
       std::async(std::launch::async, [&] { return queue.wait_until_empty({.timeout = wait_limit}); });
-  while (log->warnings().find("waiting for queue \"jobs\" to be empty") == std::string::npos) {
+  while (!log->warnings().contains("waiting for queue \"jobs\" to be empty")) {
     if (drained.wait_for(10ms) == std::future_status::ready) FAIL(drained.get().error().text());
   }
   server.reset();

@@ -103,7 +103,7 @@ TEST_CASE("api groups: a nack brings back what follows in order, and its delay h
   CHECK(await_delivery(queue).body() == "of b");
   const auto explained = queue.explain(got[2].id()).value();
   CHECK(explained.group_id == "a");
-  CHECK(to_string(explained).find("its group 'a' waits for a retry until ") != std::string::npos);
+  CHECK(to_string(explained).contains("its group 'a' waits for a retry until "));
 }
 
 TEST_CASE("api groups: the followers of a nack return uncounted (S44)", "[api][ways]") {

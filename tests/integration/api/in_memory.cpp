@@ -50,10 +50,10 @@ TEST_CASE("S114 a queue is in memory by default, and a durable one is refused", 
                                service.update_queue("jobs", QueueOptions{.durability = durable}).error(),
                                topic.subscribe("new", {.queue = {.durability = durable}}).error()}) {
       CHECK(error == errc::not_supported);
-      CHECK(error.detail.find("has no data directory") != std::string::npos);
+      CHECK(error.detail.contains("has no data directory"));
     }
   }
-  CHECK(service.create_queue("new").error().detail.find("the default of create_queue") != std::string::npos);
+  CHECK(service.create_queue("new").error().detail.contains("the default of create_queue"));
   CHECK(service.spread_queue("jobs").error() == errc::not_supported);
   CHECK(service.declare_topic("wide", {.placement = QueuePlacement::spread}).error() == errc::not_supported);
   CHECK(service.list_queues().value().size() == 2);

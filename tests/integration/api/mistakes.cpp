@@ -26,7 +26,7 @@ void check_mistakes(std::initializer_list<Mistake> mistakes) {
     const std::string text = mistake.error.text();
     INFO("expected " << name_of(mistake.code) << " with: " << mistake.cause << "\ngot " << text);
     CHECK(mistake.error.code == mistake.code);
-    CHECK(text.find(mistake.cause) != std::string::npos);
+    CHECK(text.contains(mistake.cause));
     if (!mistake.error.detail.empty())
       CHECK(text == std::string(name_of(mistake.code)) + ": " + mistake.error.detail);
   }
@@ -223,7 +223,7 @@ TEST_CASE("the error for an address with a password hides it", "[api]") {
     const Error error = Client::connect({address}).error();
     CAPTURE(error.text());
     CHECK(error == errc::invalid_argument);
-    CHECK(error.detail.find("planted") == std::string::npos);
+    CHECK(!error.detail.contains("planted"));
   }
 }
 

@@ -55,8 +55,8 @@ TEST_CASE("api node: a directory that may not be written is refused with what to
     // The superuser may write everywhere.
     if (::geteuid() == 0 && (::setgid(nobody) != 0 || ::setuid(nobody) != 0)) return false;
     const std::string text = Node::open({.data_dir = path}).error().text();
-    return text.starts_with("data_dir_unsupported") && text.find(path) != std::string::npos &&
-           text.find("change its owner or mode") != std::string::npos;
+    return text.starts_with("data_dir_unsupported") && text.contains(path) &&
+           text.contains("change its owner or mode");
   }));
   CHECK(std::filesystem::is_empty(path));
 }

@@ -175,7 +175,7 @@ TEST_CASE("a request that is stopped when its message was sent is unknown, not c
   REQUIRE(in_time(outcome));
   const Error error = outcome.get().error();
   CHECK(error == errc::outcome_unknown);
-  CHECK(error.text().find(to_string(work.peek().value().at(0).id)) != std::string::npos);
+  CHECK(error.text().contains(to_string(work.peek().value().at(0).id)));
 }
 
 TEST_CASE("a request that is stopped while its queue is full is cancelled and not sent (S57)", "[ways]") {

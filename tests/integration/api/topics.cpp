@@ -42,7 +42,7 @@ std::string subscribers_of(QueueService& node, std::string_view topic) {
 void check_refusal(const Error& error, errc code, std::string_view reason) {
   INFO("expected " << reason << ", got " << error.text());
   CHECK(error.code == code);
-  CHECK(error.detail.find(reason) != std::string::npos);
+  CHECK(error.detail.contains(reason));
 }
 
 TEST_CASE("S99 a publish reaches each matching subscriber once, also after a restart", "[api][ways]") {
@@ -539,8 +539,7 @@ TEST_CASE("S100 a subject that looks like a pattern or a list gets a warning wit
     INFO(pattern);
     CHECK(warning(pattern).ends_with(R"(use the subject "home/")"));
   }
-  for (const char* all : {"#.error", "+", "[]"})
-    CHECK(warning(all).find("give no subjects") != std::string::npos);
+  for (const char* all : {"#.error", "+", "[]"}) CHECK(warning(all).contains("give no subjects"));
   for (const char* plain :
        {"", "paid.", "/home/", "c++.", "c#.", "+49", "cpu[0]", "ERROR ", "eu|", "new york"})
     CHECK(warning(plain).empty());

@@ -99,7 +99,7 @@ TEST_CASE("unique: refused combinations say why (S96)", "[ways]") {
   const auto check = [](const Error& error, errc code) {
     CAPTURE(error.text());
     CHECK(error == code);
-    CHECK(error.detail.find("deduplication_mode") != std::string::npos);
+    CHECK(error.detail.contains("deduplication_mode"));
   };
   check(opened.node.update_queue("q", QueueOptions{.deduplication_mode = keep_last}).error(),
         errc::invalid_argument);

@@ -57,7 +57,7 @@ TEST_CASE("S109 a queue without a unique mode refuses a key that is sent directl
         plain.send_request("", {.message = with_key(), .timeout = 1h}).error(),
         plain.put_schedule("daily", {.specification = "@daily", .message = with_key()}).error()}) {
     CHECK(error == errc::invalid_argument);
-    CHECK(error.detail.find("`deduplication_mode` keep_first or keep_last") != std::string::npos);
+    CHECK(error.detail.contains("`deduplication_mode` keep_first or keep_last"));
   }
   CHECK(joined_bodies(plain) == "a");
   CHECK(plain.schedules().value().empty());
@@ -131,7 +131,7 @@ TEST_CASE("S109 a deduplication id with two meanings is logged once, and its dup
   CHECK(all.duplicates().value() == 4);
   const Texts warnings = simulation.observer()->lines(LogLevel::warning);
   REQUIRE(warnings.size() == 1);
-  CHECK(warnings[0].find("`unique_key` instead if \"all\"") != std::string::npos);
+  CHECK(warnings[0].contains("`unique_key` instead if \"all\""));
 }
 
 TEST_CASE("S109 keys and the count of duplicates work in a cluster", "[api]") {

@@ -82,8 +82,8 @@ TEST_CASE("S103 a right on a topic is not taken away while the user can read a s
 
   const Error refused = opened.node.revoke("ann", "events.*", Rights::all()).error();
   CHECK(refused == errc::in_use);
-  CHECK(refused.detail.find(R"("ann.copy" (of topic "events.paid"), "ann.seen" (of topic "events.paid");)") !=
-        std::string::npos);
+  CHECK(refused.detail.contains(
+      R"("ann.copy" (of topic "events.paid"), "ann.seen" (of topic "events.paid");)"));
   CHECK(opened.node.list_users().value().at(0).rights.at("events.*") == Rights(Right::receive));
 
   SECTION("unless the subscriptions are to be kept") {
@@ -110,7 +110,7 @@ TEST_CASE("api users: a password is in no file of the directory", "[api][ways]")
     std::ifstream in(opened.directory.inside(file), std::ios::binary);
     const std::string bytes{std::istreambuf_iterator<char>(in), {}};
     CHECK(bytes.size() > 4'096);
-    CHECK(bytes.find(token) == std::string::npos);
+    CHECK(!bytes.contains(token));
   }
 }
 

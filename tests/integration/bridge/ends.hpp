@@ -46,7 +46,7 @@ inline BridgeStatus await_state(const Bridge& bridge, BridgeState state) {
 /// Waits until the bridge is in this state, with `text` in its error.
 inline BridgeStatus await_problem(const Bridge& bridge, BridgeState state, const std::string& text) {
   return await_status(bridge, [&](const BridgeStatus& status) {
-    return status.state == state && status.last_error.text().find(text) != std::string::npos;
+    return status.state == state && status.last_error.text().contains(text);
   });
 }
 

@@ -283,7 +283,7 @@ TEST_CASE("a bridge with an invalid option has failed from the start, and names 
     const BridgeStatus status = Bridge(ends.outbox, mistake.second).status();
     CAPTURE(mistake.first, status.last_error.detail);
     CHECK(status.state == BridgeState::failed);
-    CHECK(status.last_error.detail.find(mistake.first) != std::string::npos);
+    CHECK(status.last_error.detail.contains(mistake.first));
     CHECK(Bridge::validate(mistake.second).error().detail == status.last_error.detail);
   }
   CHECK(ends.log->count(LogLevel::error, "has failed: invalid_argument: the bridge has no destination") == 1);

@@ -204,7 +204,7 @@ TEST_CASE("an initial member with another key is rejected and all peers report i
     const std::string said = opened[i].get();
     INFO(said);
     CHECK(said.starts_with("timeout"));
-    CHECK(said.find(cluster.address(i == 2 ? 0 : 2)) != std::string::npos);
+    CHECK(said.contains(cluster.address(i == 2 ? 0 : 2)));
   }
 }
 
@@ -224,7 +224,7 @@ TEST_CASE("a directory that was lost does not come back as the peer that it was 
   std::filesystem::remove_all(cluster.directory_of(1));
   const auto back = cluster.open(1);
   REQUIRE(back.error() == errc::peer_rejected);
-  CHECK(back.error().detail.find("without this directory") != std::string::npos);
+  CHECK(back.error().detail.contains("without this directory"));
   CHECK(cluster.node(0).open_queue("orders"));
 }
 
@@ -235,8 +235,8 @@ TEST_CASE("mismatched peers form no cluster and report the missing members", "[c
   SECTION("the other peers are not running") {
     const auto opened = Node::open(options);
     REQUIRE(opened.error() == errc::timeout);
-    CHECK(opened.error().detail.find(cluster.address(1)) != std::string::npos);
-    CHECK(opened.error().detail.find(cluster.address(2)) != std::string::npos);
+    CHECK(opened.error().detail.contains(cluster.address(1)));
+    CHECK(opened.error().detail.contains(cluster.address(2)));
   }
   SECTION("a directory of a peer is no node's, and the reverse") {
     cluster.open();

@@ -422,7 +422,7 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
     mount(text);
     return eventually([&] {
       REQUIRE(presented(*transport).value() == hosts);
-      return site.log->text().find(cause) != std::string::npos;
+      return site.log->text().contains(cause);
     });
   };
   CHECK(is_ignored(first.substr(0, first.size() - 10), "is incomplete"));

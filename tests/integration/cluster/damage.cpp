@@ -114,7 +114,7 @@ TEST_CASE("a peer whose terms cannot be read does not open, and says how it is r
   const auto opened = cluster.open(damaged);
   REQUIRE(opened.error() == errc::corrupt);
   const std::string& address = cluster.address(damaged);
-  CHECK(opened.error().detail.find("peerq cluster replace " + address + " " + address) != std::string::npos);
+  CHECK(opened.error().detail.contains("peerq cluster replace " + address + " " + address));
 }
 
 TEST_CASE("damaged files are copied three times at most, and what was cut short does not count") {

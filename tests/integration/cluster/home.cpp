@@ -31,7 +31,7 @@ TEST_CASE("queues that live on one peer are reached from all, and wait for it wh
   cluster.close(home);
   const auto sent = from_other.send("nobody there", {.timeout = 1s});
   REQUIRE(sent.error() == errc::no_quorum);
-  CHECK(sent.error().detail.find("which does not answer") != std::string::npos);
+  CHECK(sent.error().detail.contains("which does not answer"));
   REQUIRE(cluster.open(home));
   CHECK(next_body(from_other, 0s) == "nothing");
   REQUIRE(from_other.send("again"));

@@ -54,7 +54,7 @@ TEST_CASE("a way between peers of one machine needs a transport") {
                                                           .peers = {"shm://" + directory.inside("a")},
                                                           .local_addresses = {{"x", "pigeon://b"}}}});
   REQUIRE(node.error() == errc::invalid_argument);
-  CHECK(node.error().detail.find("pigeon://b") != std::string::npos);
+  CHECK(node.error().detail.contains("pigeon://b"));
 }
 
 }  // namespace peerq::test

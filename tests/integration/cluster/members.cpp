@@ -95,7 +95,7 @@ TEST_CASE("a peer that has left says so to clients that know no other one", "[cl
   CHECK(eventually([&] {
     const auto again = cluster.connect({removed});
     return !again && again.error() == errc::peer_rejected &&
-           again.error().detail.find("is no longer a member of the cluster") != std::string::npos;
+           again.error().detail.contains("is no longer a member of the cluster");
   }));
   CHECK(settles(cluster, (removed + 1) % 3, 2));
 }
@@ -108,7 +108,7 @@ TEST_CASE("a peer that was not added is rejected with the reason", "[cluster][ev
   const auto is_told = [&] {
     const Error error = cluster.open(1, options).error();
     REQUIRE(error == errc::timeout);
-    return error.detail.find("its address has not been added") != std::string::npos;
+    return error.detail.contains("its address has not been added");
   };
   CHECK(eventually(is_told, wait_limit, 1s));
 }
@@ -144,7 +144,7 @@ TEST_CASE("a node begins no cluster while it has a queue that no other peer woul
   }
   const auto refused = cluster.open(0);
   REQUIRE(refused.error() == errc::invalid_argument);
-  CHECK(refused.error().detail.find("\"cache\" does not have durability sync") != std::string::npos);
+  CHECK(refused.error().detail.contains("\"cache\" does not have durability sync"));
   {
     Node alone = open_alone();  // it is as it was
     REQUIRE(alone.delete_queue("cache"));
@@ -178,7 +178,7 @@ TEST_CASE("a first peer that lost its directory begins no second cluster beside 
   std::filesystem::remove_all(cluster.directory_of(0));
   const auto back = cluster.open(0);
   REQUIRE(back.error() == errc::peer_rejected);
-  CHECK(back.error().detail.find("refusing to start a new cluster") != std::string::npos);
+  CHECK(back.error().detail.contains("refusing to start a new cluster"));
 }
 
 TEST_CASE("an initial member that lost its directory is rejected after the bootstrap log is trimmed (S51)",
@@ -192,7 +192,7 @@ TEST_CASE("an initial member that lost its directory is rejected after the boots
   std::filesystem::remove_all(cluster.directory_of(0));
   const auto back = cluster.open(0);
   REQUIRE_FALSE(back);
-  CHECK(back.error().detail.find("formed without this directory") != std::string::npos);
+  CHECK(back.error().detail.contains("formed without this directory"));
 }
 
 TEST_CASE("learners are promoted to five voters, which go on without a drained leader and another one",
@@ -226,7 +226,7 @@ TEST_CASE("the backup of a peer becomes a cluster of its own only when that is a
   REQUIRE(restore(copy, cluster.directory_of(leader)));
   const auto as_before = cluster.open(leader);
   REQUIRE_FALSE(as_before);
-  CHECK(as_before.error().detail.find("peerq cluster recover") != std::string::npos);
+  CHECK(as_before.error().detail.contains("peerq cluster recover"));
   REQUIRE(recover_from_lost_majority(cluster.directory_of(leader)));
   REQUIRE(cluster.open(leader));
   REQUIRE(cluster.node(leader).add_peer(cluster.address(3)));
@@ -240,7 +240,7 @@ TEST_CASE("a peer that follows passes on why a change would cost the majority", 
   const std::size_t asked = cluster.follower();
   const auto refused = cluster.node(asked).drain_peer(cluster.id_at(asked, asked));
   REQUIRE(refused.error() == errc::no_quorum);
-  CHECK(refused.error().detail.find("2 voters, of which 1") != std::string::npos);
+  CHECK(refused.error().detail.contains("2 voters, of which 1"));
 }
 
 TEST_CASE("another peer leads when any of them is asked for that", "[cluster]") {

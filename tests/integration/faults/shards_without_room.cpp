@@ -125,7 +125,7 @@ TEST_CASE("a spread queue whose creation was interrupted is refused until its st
   CHECK(test.node.update_queue("wide", test.two_parts));
   const Error beside = test.node.create_queue("near", {.partitions = 2, .beside = "wide"}).error();
   CHECK(beside == errc::storage_full);
-  CHECK(beside.detail.find("an earlier spread queue") != std::string::npos);
+  CHECK(beside.detail.contains("an earlier spread queue"));
   CHECK(test.node.list_queues().value().size() == 2);
   test.drain_orders();
   if (GENERATE(false, true)) CHECK(test.node.delete_queue("wide"));

@@ -201,8 +201,7 @@ TEST_CASE("confined hosts: process 1 backs up a node that is process 1 of anothe
   CHECK(ForkedProcess([&] {
           in_pid_namespace([&] {
             const std::string detail = Node::open({.data_dir = scene.path}).error().detail;
-            if (detail.find("process 1 of another PID namespace") == std::string::npos)
-              throw std::runtime_error(detail);
+            if (!detail.contains("process 1 of another PID namespace")) throw std::runtime_error(detail);
           });
         }).succeeds());
   *scene.step = 2;
@@ -261,7 +260,7 @@ TEST_CASE("confined hosts: a new client learns that the host has no descriptors"
   scene.await_step(1);
   wait_until("the error names the limit of open files", [&] {
     const Error error = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
-    return error.detail.find("Too many open files (ulimit -n is 3)") != std::string::npos;
+    return error.detail.contains("Too many open files (ulimit -n is 3)");
   });
   *scene.step = 2;
   send_once(scene, "job");

@@ -273,7 +273,7 @@ std::string errors_with_few_descriptors(Attempt attempt) {
       return result ? std::string() : result.error().text();
     });
     if (outcome.empty()) return spare == 0 ? "it needs no descriptor" : wrong;
-    if (outcome.starts_with("exception") || outcome.find("ulimit -n is") == std::string::npos)
+    if (outcome.starts_with("exception") || !outcome.contains("ulimit -n is"))
       wrong += fmt::format("with {}: {}\n", spare, outcome);
   }
   return wrong + "it never succeeded";
@@ -325,8 +325,8 @@ TEST_CASE("process: servers and clients name a shortage of descriptors instead o
       scheme == "shm" ? address : fmt::format("tcp://127.0.0.1:{}", ntohs(name.sin_port));
   CHECK(errors_with_few_descriptors([&]() -> Result<void> {
           const Error error = Client::connect({unheard}).error();
-          const bool has_dialled = error.detail.find("no server is listening") != std::string::npos ||
-                                   error.detail.find("refused") != std::string::npos;
+          const bool has_dialled =
+              error.detail.contains("no server is listening") || error.detail.contains("refused");
           return has_dialled ? Error() : error;
         }) == "");
 }
@@ -353,7 +353,7 @@ TEST_CASE("process: nodes, servers and clients name a shortage of threads instea
   const auto queue = node.create_queue("orders").value();
   faults().threads_left = 0;  // the thread for callbacks starts on first use
   queue.send_async("x", {}, [](const Result<Sent>&) {});
-  CHECK(eventually([&] { return log->warnings().find("cannot create more threads") != std::string::npos; }));
+  CHECK(eventually([&] { return log->warnings().contains("cannot create more threads"); }));
   const auto server = with_fewest_threads([&] { return Server::start(node, {address}, {.insecure = true}); });
   auto client = with_fewest_threads([&] { return Client::connect(server.addresses()); });
   CHECK(client.open_queue("orders"));

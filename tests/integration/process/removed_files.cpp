@@ -206,7 +206,7 @@ TEST_CASE("removed files: a file in the place of SOCKET is named until it is gon
   std::filesystem::rename(scene.path + "/file", scene.path + "/SOCKET");
   wait_until("the error names SOCKET", [&] {
     const Error error = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
-    return error.detail.find("SOCKET: the path exists and is not a socket") != std::string::npos;
+    return error.detail.contains("SOCKET: the path exists and is not a socket");
   });
   std::filesystem::remove(scene.path + "/SOCKET");
   send_once(scene, "job");

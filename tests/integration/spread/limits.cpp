@@ -63,7 +63,7 @@ TEST_CASE("content_based_deduplication is fixed only on several shards, and the 
   const Error error = opened.node.edit_queue("wide", enable).error();
   CAPTURE(error.text());
   CHECK(error == errc::invalid_argument);
-  CHECK(error.detail.find("because the queue lies on several shards") != std::string::npos);
+  CHECK(error.detail.contains("because the queue lies on several shards"));
 }
 
 TEST_CASE("the messages of a failed part get the detail of its error (S80)", "[ways]") {

@@ -178,7 +178,7 @@ TEST_CASE("a recovery refuses a damaged replica, and says how to continue withou
   if (has_copy)
     std::filesystem::copy(data + "/shards/4-1", damaged, std::filesystem::copy_options::recursive);
   std::string bytes = read_file(damaged + "/state/data.mdb");
-  REQUIRE(bytes.find(body) != std::string::npos);
+  REQUIRE(bytes.contains(body));
   for (std::size_t at = bytes.find(body); at != std::string::npos; at = bytes.find(body)) bytes[at] ^= 1;
   write_file(damaged + "/state/data.mdb", is_unusable ? std::string(bytes.size(), 'x') : bytes);
 
@@ -339,7 +339,7 @@ TEST_CASE("a replica with damaged files is rebuilt or replaced while the cluster
   const std::string replica =
       std::filesystem::directory_iterator(cluster.directory_of(damaged) + "/shards")->path();
   std::string bytes = read_file(replica + "/state/data.mdb");
-  REQUIRE(bytes.find(body) != std::string::npos);
+  REQUIRE(bytes.contains(body));
   for (std::size_t at = bytes.find(body); at != std::string::npos; at = bytes.find(body)) bytes[at] ^= 1;
   write_file(replica + "/state/data.mdb", is_unusable ? std::string(bytes.size(), 'x') : bytes);
 

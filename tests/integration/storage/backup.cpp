@@ -278,7 +278,7 @@ TEST_CASE("a backup that keeps too many old pages is given up, and the node goes
   CHECK(churn.get() == std::set<std::string>{});
   INFO(ended.error().text());
   REQUIRE(ended.error() == errc::storage_full);
-  CHECK(ended.error().detail.find("old pages") != std::string::npos);
+  CHECK(ended.error().detail.contains("old pages"));
   const auto facts = node.statistics().value();
   CHECK(facts.log_bytes + facts.state_bytes <= limit);
   CHECK(eventually([&] { return queue.send("small").has_value(); }));

@@ -169,7 +169,7 @@ TEST_CASE("every damaged record and row is found, counted and named", "[backup]"
   REQUIRE(found.damages.size() == 2);
   CHECK(found.damages[0].file == "state/data.mdb");
   CHECK(found.damages[0].offset > 0);
-  CHECK(found.damages[0].what.find("payload") != std::string::npos);
+  CHECK(found.damages[0].what.contains("payload"));
   CHECK(inspect(scratch.path()).error() == errc::data_dir_unsupported);
   write_file(store + "/state/data.mdb", "");
   CHECK(inspect(store).value().damage_count == 1);

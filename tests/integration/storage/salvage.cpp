@@ -84,8 +84,8 @@ struct SalvageRig {
     return stored_bodies(node->open_queue(queue).value());
   }
   bool lists(const std::string& text) const {
-    return std::ranges::any_of(
-        summary.losses, [&](const SalvageLoss& loss) { return loss.what.find(text) != std::string::npos; });
+    return std::ranges::any_of(summary.losses,
+                               [&](const SalvageLoss& loss) { return loss.what.contains(text); });
   }
 
   TemporaryDirectory temporary;

@@ -23,9 +23,8 @@ class RecordedLog : public Observer {
   /// The number of lines of this level that contain `text`.
   std::ptrdiff_t count(LogLevel level, std::string_view text) const {
     const std::lock_guard lock(mutex_);
-    return std::count_if(lines_.begin(), lines_.end(), [&](const auto& line) {
-      return line.first == level && line.second.find(text) != std::string::npos;
-    });
+    return std::count_if(lines_.begin(), lines_.end(),
+                         [&](const auto& line) { return line.first == level && line.second.contains(text); });
   }
 
   /// The lines of this level and above, each with its line feed.
@@ -38,7 +37,7 @@ class RecordedLog : public Observer {
     return joined;
   }
   std::string warnings() const { return text(LogLevel::warning); }
-  bool has(std::string_view part) const { return text().find(part) != std::string::npos; }
+  bool has(std::string_view part) const { return text().contains(part); }
 
   /// Forgets all lines, and returns those that begin with `prefix`.
   std::vector<std::string> take(std::string_view prefix) {

@@ -23,7 +23,7 @@ std::size_t mapped_ring_pages() {
   std::size_t kib = 0;
   bool is_ring = false;
   for (std::string line; std::getline(maps, line);) {
-    if (line.find("memfd:peerq") != std::string::npos) is_ring = true;
+    if (line.contains("memfd:peerq")) is_ring = true;
     if (line.starts_with("Rss:") && std::exchange(is_ring, false)) kib += std::stoul(line.substr(4));
   }
   return kib * 1024 / static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));

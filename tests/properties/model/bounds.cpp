@@ -185,7 +185,7 @@ TEST_CASE("S18 of a session's requests the last 1,024 are remembered, as in the 
   const auto system = setting("naive").make();
   const std::string answers = answers_of_session(*system, gap);
   CHECK(answers == answers_of_session(model, gap));
-  CHECK(answers.find("outcome_unknown") != std::string::npos);
+  CHECK(answers.contains("outcome_unknown"));
 }
 
 }  // namespace

@@ -64,8 +64,7 @@ const char* selection() { return std::getenv("PEERQ_PAIR"); }
 
 std::vector<Verdict> check_all(std::vector<Combination> combinations, std::size_t threads) {
   if (const char* const text = selection())
-    std::erase_if(combinations,
-                  [text](const auto& one) { return describe(one).find(text) == std::string::npos; });
+    std::erase_if(combinations, [text](const auto& one) { return !describe(one).contains(text); });
   std::vector<Verdict> verdicts(combinations.size());
   std::atomic<std::size_t> next = 0;
   const auto run = [&] {

@@ -31,7 +31,7 @@ TEST_CASE("a wait for room ends at the caller's timeout with queue_full (S15)") 
   const SteadyTime begin = rig.now();
   const Error full = queue.send("x", {.timeout = 1s}).error();
   CHECK(full == errc::queue_full);
-  CHECK(full.text().find("`max_messages` is 2") != std::string::npos);
+  CHECK(full.text().contains("`max_messages` is 2"));
   // A server is given a little less, so that the client hears of it in time.
   CHECK(rig.now() - begin >= 850ms);
   CHECK(rig.now() - begin <= 1'050ms);

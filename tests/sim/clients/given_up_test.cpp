@@ -27,7 +27,7 @@ TEST_CASE("S125 a burst of nacks reads the queue's max_receives once, and each o
   rig.run_for(1s);
   CHECK(rig.node->metrics().value().usage.requests - before == count + 1);
   const auto is_last_attempt = [](const std::string& line) {
-    return line.find("has used its last attempt") != std::string::npos;
+    return line.contains("has used its last attempt");
   };
   CHECK(std::ranges::count_if(rig.observer()->lines(LogLevel::warning), is_last_attempt) ==
         std::ssize(deliveries));
@@ -68,8 +68,7 @@ TEST_CASE("S125 each form of a nack or a reject logs its message once") {
   const auto lines = rig.observer()->lines(LogLevel::warning);
   for (std::size_t i = 0; i < jobs.size(); ++i) {
     const auto is_its_line = [&](const std::string& line) {
-      return line.find(to_string(jobs[i].id())) != std::string::npos &&
-             line.ends_with(i < 5 ? ": nacked" : ": rejected");
+      return line.contains(to_string(jobs[i].id())) && line.ends_with(i < 5 ? ": nacked" : ": rejected");
     };
     CHECK(std::ranges::count_if(lines, is_its_line) == 1);
   }

@@ -416,7 +416,7 @@ TEST_CASE("a leadership transfer to an unreachable or drained peer is rejected w
   const SteadyTime asked_at = rig.now();
   const auto refused = rig.leading().transfer_leadership(rig.follower + 1);
   REQUIRE_FALSE(refused);
-  CHECK(refused.error().detail.find(reason) != std::string::npos);
+  CHECK(refused.error().detail.contains(reason));
   CHECK(rig.now() - asked_at < 6s);
 }
 
@@ -426,7 +426,7 @@ TEST_CASE("a replacement at a mistyped address must be cancelled before another 
   REQUIRE(rig.leading().replace_peer(rig.follower + 1, "sim://mistyped"));
   const auto refused = rig.leading().replace_peer(rig.follower + 1, rig.address(3));
   REQUIRE_FALSE(refused);
-  CHECK(refused.error().detail.find("a new peer at sim://mistyped") != std::string::npos);
+  CHECK(refused.error().detail.contains("a new peer at sim://mistyped"));
   REQUIRE(rig.leading().remove_peer("sim://mistyped"));
   REQUIRE(rig.leading().replace_peer(rig.follower + 1, rig.address(3)));
   rig.join(3);

@@ -50,7 +50,7 @@ struct RecurringProgram : NodeRig {
   }
   std::ptrdiff_t warnings(const std::string& text) const {
     return std::ranges::count_if(observer()->lines(LogLevel::warning),
-                                 [&](const auto& line) { return line.find(text) != std::string::npos; });
+                                 [&](const auto& line) { return line.contains(text); });
   }
 
   RunEnd end;

@@ -98,7 +98,7 @@ void check_timers_at(Device& device, const TableRow& row, int second) {
   for (const auto& timer : ends) {
     CAPTURE(timer.first, second);
     const QueueStatistics counts = device.counts(timer.first);
-    const bool expires = timer.first.find("expiry") != std::string::npos;
+    const bool expires = timer.first.contains("expiry");
     CHECK(((expires ? counts.expired : counts.ready) > 0) == (second > timer.second));
   }
 }

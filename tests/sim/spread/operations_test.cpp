@@ -270,7 +270,7 @@ TEST_CASE("while one peer's disk is slow or full, only a revocation can fail (S8
   const Error error = rig.node(2).revoke("embedded", "wide", Right::send).error();
   CAPTURE(error.text());
   CHECK(error == errc::outcome_unknown);
-  CHECK(error.detail.find("peer " + std::to_string(degraded + 1) + " has not applied") != std::string::npos);
+  CHECK(error.detail.contains("peer " + std::to_string(degraded + 1) + " has not applied"));
 }
 
 }  // namespace

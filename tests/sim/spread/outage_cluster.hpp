@@ -76,8 +76,7 @@ struct OutageCluster : SimRig {
   }
   bool names_dead_shard(const Error& error) const {
     return std::ranges::any_of(dead_shards, [&error](std::uint32_t shard) {
-      return error.detail.find("shard " + std::to_string(shard) + " has no reachable majority") !=
-             std::string::npos;
+      return error.detail.contains("shard " + std::to_string(shard) + " has no reachable majority");
     });
   }
 

@@ -153,7 +153,7 @@ TEST_CASE("each peer logs a shard's outage once, and once more when it ends (S85
     for (const std::size_t peer : rig.survivors()) {
       std::vector<std::string> lines = rig.observer(peer).lines(level);
       std::erase_if(lines, [&](const std::string& line) {
-        return !line.starts_with("shard ") || line.find(text) == std::string::npos;
+        return !line.starts_with("shard ") || !line.contains(text);
       });
       CAPTURE(peer, lines);
       REQUIRE(lines.size() == times * rig.dead_shards.size());

@@ -70,7 +70,7 @@ TEST_CASE("S53 a bootstrap or a join ends at once at a peer of a release before 
   for (const Error& error : {open_beside(features_of_0_4, {"inproc://a", "inproc://b"}),
                              open_beside(features_of_0_4, {"inproc://b"})}) {
     CHECK(error == errc::version_mismatch);
-    CHECK(error.detail.find("inproc://b: the server runs a peerq release before 0.5.0") != std::string::npos);
+    CHECK(error.detail.contains("inproc://b: the server runs a peerq release before 0.5.0"));
   }
 }
 

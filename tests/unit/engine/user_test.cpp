@@ -90,7 +90,7 @@ TEST_CASE("access keys: their number, lengths and characters are limited") {
        std::vector<std::string>{"", secret + "/", "hush ", "hush\r", "hush\xc3\xa9"}) {
     const Reply reply = catalog.apply(AddAccessKey{"ann", "one", wrong});
     CHECK(reply.code == errc::invalid_argument);
-    CHECK(reply.detail.find("hush") == std::string::npos);
+    CHECK(!reply.detail.contains("hush"));
   }
   for (std::size_t i = 0; i < limits::user_access_keys_max; ++i)
     CHECK(catalog.code(AddAccessKey{"ann", id.substr(i), secret}) == errc::ok);
@@ -196,7 +196,7 @@ TEST_CASE("users: names, hashes, keys and patterns outside their limits are refu
     INFO(hash);
     const Reply reply = catalog.apply(PutUser{.name = "ann", .password = hash});
     CHECK(reply.code == errc::invalid_argument);
-    CHECK(reply.detail.find(hash) == std::string::npos);
+    CHECK(!reply.detail.contains(hash));
   }
   const std::string long_hash = std::string(some_hash) + std::string(128 - some_hash.size(), 'a');
   CHECK(catalog.code(PutUser{.name = "ann", .password = long_hash}) == errc::invalid_argument);

@@ -144,7 +144,7 @@ TEST_CASE("every parameter is taken at its bounds and refused one past them, wit
       CHECK(changed(row.good) == errc::ok);
       const Error error = changed(row.bad);
       CHECK(error == errc::invalid_argument);
-      CHECK(error.detail.find(row.name) != std::string::npos);
+      CHECK(error.detail.contains(row.name));
     }
   }
   CHECK(changed([](auto& o) { o.retry.factor_thousandths = 50; }).detail ==

@@ -237,7 +237,7 @@ TEST_CASE("passed on: a second try that is not looked at says nothing of the fir
   scene.simulation.run_for(5s);
   CHECK(send->error.code == errc::outcome_unknown);
   INFO(send->error.detail);
-  CHECK(send->error.detail.find(reason) != std::string::npos);
+  CHECK(send->error.detail.contains(reason));
 }
 
 TEST_CASE("a repeated send that meets a full disk may still be stored by its first attempt") {

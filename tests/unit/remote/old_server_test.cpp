@@ -15,7 +15,7 @@ TEST_CASE(
   const SteadyTime began = served.simulation.clock()->steady();
   const Error error = served.client.create_queue("jobs").error();
   CHECK(error == errc::version_mismatch);
-  CHECK(error.detail.find("the server runs a peerq release before 0.5.0") != std::string::npos);
+  CHECK(error.detail.contains("the server runs a peerq release before 0.5.0"));
   CHECK(served.simulation.clock()->steady() - began < std::chrono::seconds(3));
   CHECK(served.node.list_queues().value().empty());
 }

@@ -249,8 +249,8 @@ TEST_CASE("peers: a removed peer causes warnings only if it keeps running") {
   two->links->connect({PeerScene::servers({1, 2}), LogIndex(40)}, {});
   const auto rejections = [&](LogLevel level) {
     const auto lines = scene.simulation.observer()->lines(level);
-    return std::ranges::count_if(
-        lines, [](const std::string& line) { return line.find("peer_rejected") != std::string::npos; });
+    return std::ranges::count_if(lines,
+                                 [](const std::string& line) { return line.contains("peer_rejected"); });
   };
   scene.run_for(3s);
   one->links->connect({PeerScene::servers({1}), LogIndex(50)}, {});

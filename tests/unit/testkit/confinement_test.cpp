@@ -41,7 +41,7 @@ TEST_CASE("nothing in the test kit uses real threads, clocks, files or randomnes
         const auto code = line.substr(0, line.find("//"));
         for (const auto& word : forbidden) {
           INFO(entry.path().string() << ":" << number << ": " << line);
-          REQUIRE(code.find(word) == std::string::npos);
+          REQUIRE(!code.contains(word));
         }
       }
     }

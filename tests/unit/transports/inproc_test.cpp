@@ -147,7 +147,7 @@ TEST_CASE("Inside one process the same seed gives the same order of calls") {
   const std::string first = busy_network_trace(1);
   CHECK(first == busy_network_trace(1));
   CHECK(first != busy_network_trace(2));
-  CHECK(first.find("c here closed") != std::string::npos);
+  CHECK(first.contains("c here closed"));
 }
 
 TEST_CASE("Inside one process a busy connection leaves room for others") {

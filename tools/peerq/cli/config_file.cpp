@@ -101,7 +101,7 @@ class ConfigReader {
       refuse_usage(fmt::format("{} is already set on line {}", setting.key, first->second));
     if (overridden_.contains(setting.key)) return;
     refuse_doubtful_value(setting);
-    if (queue_.empty() && (setting.value.starts_with('$') || setting.value.find("${") != std::string::npos))
+    if (queue_.empty() && (setting.value.starts_with('$') || setting.value.contains("${")))
       refuse_usage(
           fmt::format("variables are not expanded in this file; write the value of {} out", setting.key));
     if (option->get_expected_max() == 0) {
@@ -237,7 +237,7 @@ std::optional<std::uint64_t> line_of_cause(const Failure& failure, const ConfigS
     for (const ConfigSetting& setting : section.settings) {
       if (flag != "--" + setting.key) continue;
       for (const std::string_view word : config_words(setting.value)) {
-        if (word.size() > quoted.size() && detail.find(word) != std::string::npos) quoted = word;
+        if (word.size() > quoted.size() && detail.contains(word)) quoted = word;
       }
     }
     if (const auto line = line_of({flag, std::string(quoted)}, section)) return line;

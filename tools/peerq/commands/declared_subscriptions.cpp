@@ -29,7 +29,7 @@ DeclaredSubscription parse_subscription(const ConfigSetting& setting) {
 }
 
 std::string as_subscribe_line(std::string_view queue, const detail::Subjects& subjects) {
-  const auto has_blank = [](const std::string& subject) { return subject.find(' ') != std::string::npos; };
+  const auto has_blank = [](const std::string& subject) { return subject.contains(' '); };
   const char* const quote = std::ranges::any_of(subjects, has_blank) ? "\"" : "";
   return fmt::format("subscribe = {0}{1}: {2}{0}", quote, queue, fmt::join(subjects, ", "));
 }

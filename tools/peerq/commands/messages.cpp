@@ -223,7 +223,7 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
   fields.erase("body");
   print(common, fields);
   // The parser takes a NUL for the end of its input.
-  const bool is_json = message.body.find('\0') == std::string::npos && Json::accept(message.body);
+  const bool is_json = !message.body.contains('\0') && Json::accept(message.body);
   say(common, "\n" + (is_json ? indented_json(message.body) : message.body));
 }
 

@@ -184,7 +184,7 @@ void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender
     if (reader.number() == 1 && (line->starts_with("\xFF\xFE") || line->starts_with("\xFE\xFF")))
       throw Failure{{errc::invalid_argument,
                      "standard input is UTF-16 text; save it as UTF-8, or use --file for binary data"}};
-    if (lines == 0) has_returns = line->find('\r') != std::string::npos;
+    if (lines == 0) has_returns = line->contains('\r');
     sender.add(std::move(*line), {"line", reader.number()});
   }
   sender.flush_early();

@@ -172,7 +172,7 @@ std::string password_problem(const Secret& secret) {
   std::string found = deceptive_character(text);
   if (text.starts_with(' ') || text.ends_with(' ')) found = "a blank at its start or end";
   for (const char* mark : {" #", " ;", " //"}) {
-    if (text.find(mark) != std::string::npos) found = "what seems to be a comment";
+    if (text.contains(mark)) found = "what seems to be a comment";
   }
   return found.empty() ? found : fmt::format("line {} has {}; remove it", secret.line, found);
 }

@@ -273,7 +273,7 @@ Result<void> salvage_directory(const std::string& directory, port::EntryDecoder&
   for (const Damage& damage : found->damages.first()) {
     if (damage.message) continue;  // it is reported later, if the message still exists
     const std::string place = damage.offset != 0 ? fmt::format(", at byte {}", damage.offset) : "";
-    const bool names_file = damage.what.find(damage.file) != std::string::npos;
+    const bool names_file = damage.what.contains(damage.file);
     sink.add_loss({}, {},
                   names_file ? damage.what : fmt::format("{}{}: {}", damage.file, place, damage.what));
   }

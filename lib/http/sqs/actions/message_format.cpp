@@ -35,7 +35,7 @@ bool is_attribute_name(std::string_view name) {
   const auto is_allowed = [](char c) { return c == '.' || is_beyond_ascii(c) || is_identifier({&c, 1}, 1); };
   return is_sqs_text(name) && count_characters(name) <= attribute_name_length_max &&
          std::all_of(name.begin(), name.end(), is_allowed) && !name.starts_with('.') &&
-         !name.ends_with('.') && name.find("..") == std::string_view::npos && !has_reserved_prefix(name);
+         !name.ends_with('.') && !name.contains("..") && !has_reserved_prefix(name);
 }
 
 /// Whether the text has punctuation or symbols of Latin-1 or of U+2000 to U+2BFF. SQS allows only letters

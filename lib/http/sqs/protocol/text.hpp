@@ -44,7 +44,7 @@ inline std::string_view take_until(std::string_view& text, char separator) noexc
 inline bool is_alphanumeric_or(std::string_view text, std::string_view others) noexcept {
   for (const char c : text) {
     const bool alphanumeric = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-    if (!alphanumeric && others.find(c) == std::string_view::npos) return false;
+    if (!alphanumeric && !others.contains(c)) return false;
   }
   return true;
 }

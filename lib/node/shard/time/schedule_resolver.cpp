@@ -26,9 +26,7 @@ constexpr WallTime set_clock_min{1'577'836'800'000};
 /// versions of the other peers.
 constexpr auto replicated_plan_delay = std::chrono::seconds(2);
 
-bool is_interval_schedule(std::string_view specification) {
-  return specification.find("every") != std::string_view::npos;
-}
+bool is_interval_schedule(std::string_view specification) { return specification.contains("every"); }
 
 }  // namespace
 

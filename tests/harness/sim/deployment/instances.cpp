@@ -365,7 +365,7 @@ std::size_t SimInstances::replica_count(std::size_t instance) const {
 }
 
 std::size_t SimInstances::count_logged(std::size_t instance, const std::string& text) const {
-  const auto has_text = [&](const std::string& line) { return line.find(text) != std::string::npos; };
+  const auto has_text = [&](const std::string& line) { return line.contains(text); };
   return static_cast<std::size_t>(std::ranges::count_if(machines_.at(instance)->log->lines, has_text));
 }
 

@@ -48,7 +48,7 @@ struct LoopProgram {
     wait_until("the job has begun", [this] { return has_begun.load(); });
   }
   bool logs(std::string_view text) const {
-    return eventually([&] { return log->warnings().find(text) != std::string::npos; });
+    return eventually([&] { return log->warnings().contains(text); });
   }
   bool deletes(std::uint64_t count) const {
     return eventually([&] { return jobs.statistics().value().deleted == count; });

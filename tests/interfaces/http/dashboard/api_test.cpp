@@ -63,7 +63,7 @@ struct Browser {
   std::string cookie = {};
 };
 
-bool mentions(const std::string& text, std::string_view part) { return text.find(part) != std::string::npos; }
+bool mentions(const std::string& text, std::string_view part) { return text.contains(part); }
 
 TEST_CASE("dashboard: its files are served with security headers") {
   const ServedNode served;
@@ -287,8 +287,8 @@ TEST_CASE("dashboard: a queue shows its duplicates, and a message its unique key
   CHECK(browser.call("queue", {{"queue", "jobs"}})["statistics"]["duplicates"] == "2");
   CHECK(browser.call("message", {{"queue", "jobs"}, {"id", to_string(id)}})["unique_key"]["text"] ==
         "page 7");
-  CHECK(served.get("/metrics").body.find(R"(peerq_queue_duplicates_total{queue="jobs",partition="0"} 2)") !=
-        std::string::npos);
+  CHECK(
+      served.get("/metrics").body.contains(R"(peerq_queue_duplicates_total{queue="jobs",partition="0"} 2)"));
 }
 
 /// Creates `orders` and its dead-letter queue `failed`, and returns the id of one dead letter.

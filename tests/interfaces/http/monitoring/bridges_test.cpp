@@ -14,9 +14,7 @@ namespace peerq::test::bridge_monitoring {
 namespace {
 
 void await_series(const ServedNode& served, const std::string& line) {
-  const auto is_shown = [&] {
-    return served.get("/metrics").body.find("\npeerq_" + line + "\n") != std::string::npos;
-  };
+  const auto is_shown = [&] { return served.get("/metrics").body.contains("\npeerq_" + line + "\n"); };
   INFO(line);
   REQUIRE(eventually(is_shown, wait_limit, 100ms));
 }

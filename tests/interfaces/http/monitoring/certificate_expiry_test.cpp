@@ -20,7 +20,7 @@ TEST_CASE("http monitoring: the expiry of a certificate is logged and reported, 
   const auto days_left = [&served] {
     const std::string name = "\npeerq_certificate_expiry_timestamp_seconds ";
     const std::string page = served.get("/metrics").body;
-    REQUIRE(page.find(name) != std::string::npos);
+    REQUIRE(page.contains(name));
     const double expiry = std::stod(page.substr(page.find(name) + name.size()));
     return std::round((expiry - static_cast<double>(std::time(nullptr))) / 86'400);
   };

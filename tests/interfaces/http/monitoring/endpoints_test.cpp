@@ -17,9 +17,7 @@ HttpHeaders basic_login(const std::string& credentials) {
   return {{"Authorization", "Basic " + http::base64_encode(credentials)}};
 }
 
-bool page_has(const HttpReply& reply, std::string_view text) {
-  return reply.body.find(text) != std::string::npos;
-}
+bool page_has(const HttpReply& reply, std::string_view text) { return reply.body.contains(text); }
 
 TEST_CASE("http monitoring: health checks need no login and follow the node") {
   ServedNode served;

@@ -20,7 +20,7 @@ TEST_CASE("http monitoring: a refused native login is counted, and a successful 
   const auto refused = [&served] {
     const std::string name = "\npeerq_connections_refused_total ";
     const std::string page = served.get("/metrics").body;
-    REQUIRE(page.find(name) != std::string::npos);
+    REQUIRE(page.contains(name));
     return std::stoi(page.substr(page.find(name) + name.size()));
   };
 

@@ -86,7 +86,7 @@ TEST_CASE("server: each path reaches its handler, and the node outlives the serv
   CHECK(served.get("/").header("location") == "/ui/");
   CHECK(served.get("/ui/").header("content-type").starts_with("text/html"));
   CHECK(served.get("/healthz").status == 200);
-  CHECK(served.get("/?Action=ListQueues").body.find("ListQueuesResponse") != std::string::npos);
+  CHECK(served.get("/?Action=ListQueues").body.contains("ListQueuesResponse"));
   served.server.close();
   served.server.close();
   CHECK(served.server.connections() == 0);

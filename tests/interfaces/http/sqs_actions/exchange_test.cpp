@@ -21,7 +21,7 @@ using Json = nlohmann::json;
 /// `members` are those of a JSON object. An action that takes a QueueUrl gets that of `app.jobs`.
 HttpRequest action_request(const std::string& action, const std::string& members) {
   Json input = Json::parse("{" + members + "}");
-  if (action.find("MoveTask") == std::string::npos) input["QueueUrl"] = "/000000000000/app.jobs";
+  if (!action.contains("MoveTask")) input["QueueUrl"] = "/000000000000/app.jobs";
   return {"POST",
           "/",
           {{"Content-Type", "application/x-amz-json-1.0"}, {"X-Amz-Target", "AmazonSQS." + action}},

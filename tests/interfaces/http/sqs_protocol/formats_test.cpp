@@ -19,9 +19,7 @@ namespace {
 using namespace http;
 using namespace http::sqs;
 
-bool body_has(const Fixture& fixture, std::string_view text) {
-  return fixture.response.body.find(text) != std::string::npos;
-}
+bool body_has(const Fixture& fixture, std::string_view text) { return fixture.response.body.contains(text); }
 
 }  // namespace
 

@@ -105,7 +105,7 @@ TEST_CASE("a tampered or malformed signature is refused", "[sqs]") {
   }
   CHECK(code_after("TESTKEY", "OTHER") == "InvalidClientTokenId");
   CHECK(fixture.query("Action=ListQueues") == "MissingAuthenticationToken");
-  CHECK(fixture.response.body.find("peerq user access-key add") != std::string::npos);
+  CHECK(fixture.response.body.contains("peerq user access-key add"));
   CHECK(fixture.handle(altered(presigned_get(), "=3600", "=3601")) == "SignatureDoesNotMatch");
   for (const auto part : {&http::Request::body, &http::Request::path, &http::Request::query}) {
     http::Request request = presigned_get();
@@ -128,7 +128,7 @@ TEST_CASE("the limits of a signature hold at the bound and one past it", "[sqs]"
     CHECK(code_at(signed_post(), -900) == in_time);
     CHECK(code_at(presigned_get(), 3'600) == in_time);
     CHECK(code_at(presigned_get(), -900) == in_time);
-    CHECK((fixture.response.body.find("Signature not yet current") != std::string::npos) == (excess == 1));
+    CHECK(fixture.response.body.contains("Signature not yet current") == (excess == 1));
     // Within the limit, these changes get as far as the comparison of signatures.
     const std::string code = excess == 0 ? "SignatureDoesNotMatch" : "IncompleteSignature";
     CHECK(code_at(altered(presigned_get(), "=3600", "=" + std::to_string(604'800 + excess)), 0) == code);

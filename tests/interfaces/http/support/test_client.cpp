@@ -112,7 +112,7 @@ bool HttpClient::send_bytes(std::string_view bytes) {
 
 HttpReply HttpClient::receive(bool has_body) {
   std::string& input = state_->input;
-  while (input.find("\r\n\r\n") == std::string::npos) {
+  while (!input.contains("\r\n\r\n")) {
     if (!state_->read_more()) return {};
   }
   if (!input.starts_with("HTTP/1.1 ")) return {};

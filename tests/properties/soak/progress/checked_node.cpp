@@ -16,8 +16,8 @@ bool CheckedNode::is_disturbed() const noexcept {
 
 void CheckedNode::check(const char* name, Space space, const Error& error) {
   // A call that only some parts of a spread queue refuse has taken effect in the others (S84).
-  const bool is_partly_refused = error.code == errc::outcome_unknown &&
-                                 error.detail.find("parts, with storage_full") != std::string::npos;
+  const bool is_partly_refused =
+      error.code == errc::outcome_unknown && error.detail.contains("parts, with storage_full");
   const bool is_refused = error.code == errc::storage_full || is_partly_refused;
   const bool is_stuck = is_refused ? space == Space::not_needed
                                    : error.code == errc::timeout || happened(error.code) == Happened::unknown;

@@ -41,7 +41,7 @@ void run_bridge_trial(const Stage& stage, const Version& released, const Version
     throw std::runtime_error("a target without deduplication was not refused; see " + refused.log());
   for (const char* source : {"device", "clone"}) {
     const std::string output = start_bridge(source, "readings").finish();
-    if (output.find("forwarded " + std::to_string(count)) == std::string::npos)
+    if (!output.contains("forwarded " + std::to_string(count)))
       throw std::runtime_error("the bridge did not forward every message: " + output);
   }
   if (history::check_numbered(readings, count).violations() != 0)

@@ -94,7 +94,7 @@ void run_sharing_trial(const std::string& directory, const Version& host, const 
   serving.stop();
   const std::string received =
       Child(stage.directory(), "receive", {guest.tool, "--dir", "data", "receive", "jobs"}).finish();
-  if (received.find("from the guest") == std::string::npos)
+  if (!received.contains("from the guest"))
     throw std::runtime_error(host.name + " did not store the message of " + guest.name);
 }
 

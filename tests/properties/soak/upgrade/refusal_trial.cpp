@@ -21,8 +21,8 @@ using Words = std::vector<std::string>;
 bool names_upgrade_step(const std::string& log) {
   std::string output;
   std::getline(std::ifstream(log), output, '\0');
-  return output.find("version_mismatch") != std::string::npos &&
-         output.find("before 0.5.0, which is too old; upgrade it to 0.5.0") != std::string::npos;
+  return output.contains("version_mismatch") &&
+         output.contains("before 0.5.0, which is too old; upgrade it to 0.5.0");
 }
 
 void expect_upgrade_step(const Stage& stage, const std::string& name, Words words) {
@@ -52,7 +52,7 @@ void store_message(const Stage& stage, const Version& version, const std::string
 
 void check_message(const Stage& stage, const Version& version, const std::string& server) {
   const std::string listed = when_served(stage, version, server, {"list", "jobs"});
-  if (listed.find("precious") == std::string::npos || listed.find("intruding") != std::string::npos)
+  if (!listed.contains("precious") || listed.contains("intruding"))
     throw std::runtime_error(server + " has other messages than before: " + listed);
 }
 

@@ -14,7 +14,7 @@ RuleTrial::RuleTrial(const Stage& stage, const Version& released, const Version&
 void RuleTrial::check_released_outcomes() {
   for (const Version* version : {&released_, &current_}) {
     const std::string outcomes = outcomes_with(*version);
-    if (outcomes.find("queue keep_last") == std::string::npos)
+    if (!outcomes.contains("queue keep_last"))
       throw std::runtime_error(fmt::format("the cluster has refused a topic; see rules{}.log", runs_));
     if (released_outcomes_.empty()) released_outcomes_ = outcomes;
     if (outcomes == released_outcomes_) continue;

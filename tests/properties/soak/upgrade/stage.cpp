@@ -75,7 +75,7 @@ void expect_refusal(const Stage& stage, const std::string& name, std::vector<std
   wait_until("the command ends", [&] { return command.ended().has_value(); });
   std::string output;
   std::getline(std::ifstream(command.log()), output, '\0');
-  if (command.ended()->status != 1 || output.find(name_of(error)) == std::string::npos)
+  if (command.ended()->status != 1 || !output.contains(name_of(error)))
     throw std::runtime_error(fmt::format("{} did not fail with {}: {}", name, name_of(error), output));
 }
 

@@ -23,17 +23,17 @@ void check_topic_with_release(const Stage& stage, const Version& released, const
     return Child(stage.directory(), "topic_" + name, words);
   };
   const std::string listing = start("list", {"queue", "list"}).finish();
-  if (listing.find("announcements") != std::string::npos || listing.find("latest") == std::string::npos)
+  if (listing.contains("announcements") || !listing.contains("latest"))
     throw std::runtime_error(released.name + " must list the subscribers, and not the topic: " + listing);
 
   Child send = start("send", {"send", "announcements", "misdirected"});
   wait_until("the send ends", [&] { return send.ended().has_value(); });
   std::string refusal;
   std::getline(std::ifstream(send.log()), refusal, '\0');
-  if (refusal.find("queue_not_found") == std::string::npos)
+  if (!refusal.contains("queue_not_found"))
     throw std::runtime_error(released.name + " takes the topic for a queue: " + refusal);
 
-  if (start("receive", {"receive", "archive"}).finish().find("first edition") == std::string::npos)
+  if (!start("receive", {"receive", "archive"}).finish().contains("first edition"))
     throw std::runtime_error(released.name + " does not receive a published message");
 }
 

@@ -173,7 +173,7 @@ TEST_CASE("S79 a thousand random cron expressions run as the clock on the wall s
     auto expected = naive_runs(cron, minutes, after);
     auto found = calendar->runs(cron.text, minutes.zone, {}, after, 2'000);
     if (!found) {
-      CHECK(found.error().detail.find("never runs") != std::string::npos);
+      CHECK(found.error().detail.contains("never runs"));
       CHECK(expected.empty());
       ++refused;
       continue;

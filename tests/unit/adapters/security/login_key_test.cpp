@@ -47,7 +47,7 @@ TEST_CASE("a key file that others can use is config_insecure and says what to do
     REQUIRE(chmod(path.c_str(), mode) == 0);
     const Error error = security::read_key_file(path).error();
     CHECK(error == errc::config_insecure);
-    CHECK(error.detail.find("chmod 600") != std::string::npos);
+    CHECK(error.detail.contains("chmod 600"));
   }
   for (const mode_t mode : {0400, 0440, 0444}) {
     REQUIRE(chmod(path.c_str(), mode) == 0);
@@ -91,7 +91,7 @@ TEST_CASE("a key file gives the same key however an editor saved it") {
   CHECK(security::parse_public_key(security::to_string(made) + "\r\n").value() == made);
   // A dash of Windows-1252 in place of a hyphen must not give another key.
   std::ofstream(path, std::ios::trunc) << "peerq key 1\n\x96" << seed.substr(1) << "\n";
-  CHECK(security::read_key_file(path).error().detail.find("line 2 is not UTF-8") != std::string::npos);
+  CHECK(security::read_key_file(path).error().detail.contains("line 2 is not UTF-8"));
 }
 
 TEST_CASE("a full disk leaves no half of a key file") {

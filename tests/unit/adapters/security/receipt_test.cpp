@@ -78,8 +78,7 @@ TEST_CASE("a client rejects a malformed receipt") {
 TEST_CASE("a receipt is short, printable and safe in a URL") {
   const auto text = security::make_receipt_sealer(receipt_key(1))->seal(sample_parts);
   CHECK(text.size() <= limits::receipt_size_max);
-  CHECK(std::all_of(text.begin(), text.end(),
-                    [](char c) { return alphabet.find(c) != std::string_view::npos; }));
+  CHECK(std::all_of(text.begin(), text.end(), [](char c) { return alphabet.contains(c); }));
 }
 
 TEST_CASE("a receipt with any character changed is refused") {

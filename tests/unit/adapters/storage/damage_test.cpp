@@ -71,7 +71,7 @@ TEST_CASE("a changed log record keeps the directory from opening and is named") 
   const auto opened = driver.open();
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error() == errc::corrupt);
-  CHECK(opened.error().detail.find("record 3") != std::string::npos);
+  CHECK(opened.error().detail.contains("record 3"));
 }
 
 TEST_CASE("a changed name of a table is damage, and no new table takes its place") {

@@ -30,8 +30,8 @@ using engine::TableId;
 void check_is_newer(const Error& error) {
   CAPTURE(error.text());
   CHECK(error == errc::version_mismatch);
-  CHECK(error.detail.find("upgrade") != std::string::npos);
-  CHECK(error.detail.find("salvage") == std::string::npos);
+  CHECK(error.detail.contains("upgrade"));
+  CHECK(!error.detail.contains("salvage"));
 }
 
 void store_one_job(Node& node, QueuePlacement placement = QueuePlacement::shared) {

@@ -122,7 +122,7 @@ TEST_CASE("chunks of a state that are missing, repeated, swapped or of another s
   const Chunks chunks = source.chunks(5000);
   REQUIRE(chunks.size() > 4);
   Chunks cut(chunks.begin(), chunks.end() - 1);
-  CHECK(refusal(cut).detail.find("ends early") != std::string::npos);
+  CHECK(refusal(cut).detail.contains("ends early"));
   CHECK(refusal({}) == errc::corrupt);
 
   Chunks missing = chunks;
@@ -165,7 +165,7 @@ TEST_CASE("chunks of a state with rows that no table can have are refused, check
   storage::ChunkWriter twice(1);
   twice.add(engine::TableId::ready, key, "");
   twice.add(engine::TableId::ready, key, "");
-  CHECK(refusal({twice.finish(header)}).detail.find("out of order") != std::string::npos);
+  CHECK(refusal({twice.finish(header)}).detail.contains("out of order"));
 }
 
 TEST_CASE("a chunk of a state in a newer format is refused with what to do") {
@@ -174,5 +174,5 @@ TEST_CASE("a chunk of a state in a newer format is refused with what to do") {
   const auto opened = storage::ChunkReader::open(storage::ChunkWriter(1).finish(header).bytes());
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error() == errc::version_mismatch);
-  CHECK(opened.error().detail.find("upgrade") != std::string::npos);
+  CHECK(opened.error().detail.contains("upgrade"));
 }

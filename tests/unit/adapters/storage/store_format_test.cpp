@@ -125,7 +125,7 @@ TEST_CASE("store format: a backup carries it, and the tools of an older release 
         restore(scratch.inside("backup"), scratch.inside("new")).error()}) {
     CAPTURE(error.text());
     CHECK(error == errc::data_dir_unsupported);
-    CHECK(error.detail.find(format) != std::string::npos);
+    CHECK(error.detail.contains(format));
     CHECK(error.detail.ends_with("upgrade peerq"));
   }
 }

@@ -285,7 +285,7 @@ TEST_CASE("a call whose parts lie over each other, so that it grows on its way, 
     const auto frame = joined(protocol_codec().encode(call));
     REQUIRE(decoder->decode(frame));
     const auto forged = decoder->decode(laid_over(frame, large, small));
-    return !forged && forged.error().detail.find("overlapping") != std::string::npos;
+    return !forged && forged.error().detail.contains("overlapping");
   };
   const OwnedSend sent({2 * 1024 * 1024, 10});
   CHECK(is_refused_when_laid_over(sent.call(), sent.buffers[0].size(), sent.buffers[1].size()));

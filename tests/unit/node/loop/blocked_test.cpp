@@ -179,7 +179,7 @@ TEST_CASE("an all-or-nothing batch that is larger than the queue is rejected imm
   const auto refused = [&](const Result<Results>& results, const char* limit) {
     CHECK(results.error() == errc::queue_full);
     INFO(results.error().detail);
-    CHECK(results.error().detail.find(limit) != std::string::npos);
+    CHECK(results.error().detail.contains(limit));
     CHECK(sim.scheduler().now() - begun < 1s);
   };
   refused(queue.in(session.request(1)).send_each(std::vector<Message>(4)), "`max_messages` is 3");

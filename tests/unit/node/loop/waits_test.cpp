@@ -45,7 +45,7 @@ TEST_CASE(
   sim.run_for(1s);
   CHECK(flood.ended[errc::limit_exceeded] >= 13);
   CHECK(flood.ended[errc::limit_exceeded] <= 14);
-  CHECK(flood.refusal.find("`max_waiting_bytes` is 4 MiB") != std::string::npos);
+  CHECK(flood.refusal.contains("`max_waiting_bytes` is 4 MiB"));
   // A blocking caller has only one send outstanding, so it is exempt from the limit and waits.
   CHECK(queue.send("y", {.timeout = 1s}).error() == errc::queue_full);
   for (std::size_t taken = 0; taken < 10; ++taken)
