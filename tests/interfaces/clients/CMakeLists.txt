@@ -55,7 +55,7 @@ if(TARGET peerq_c)
   peerq_conda_python_test("the backend for Django's tasks" django django postgresql)
 endif()
 
-# The newest packages of npm need a newer Node.js than Debian's.
+# The newest packages of npm, instead of the locked ones, on the newest Node.js.
 peerq_conda_environment(javascript nodejs boto3)
 peerq_conda_test(javascript javascript test_javascript.py)
 set_property(TEST "conda-forge: javascript" APPEND PROPERTY ENVIRONMENT PEERQ_TEST_NEWEST=1)

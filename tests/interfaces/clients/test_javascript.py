@@ -1,7 +1,7 @@
 """The AWS SDK for JavaScript (JSON protocol) and sqs-consumer; see javascript/sqs.test.js.
 
-The packages must run on Debian 12's Node 18. To update them, run
-`npm install --package-lock-only --omit-lockfile-registry-resolved` in the folder javascript.
+To update the packages, change their versions in javascript/package.json, and run
+`npm install --package-lock-only --omit-lockfile-registry-resolved` in that folder.
 """
 
 import json
