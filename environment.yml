@@ -7,9 +7,9 @@ channels:
   - nodefaults
 dependencies:
   # The library, the tool and the demo
-  - gcc
-  - gxx
-  - cmake>=3.25
+  - gcc>=16
+  - gxx>=16
+  - cmake>=4.4
   - ninja
   - ccache
   - binutils

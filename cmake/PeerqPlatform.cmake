@@ -5,9 +5,9 @@
 function(peerq_check_platform)
   set(platforms "See docs/manual/start/platforms.md.")
   # CMake lists no features for a compiler that it does not know; the header then decides.
-  if(CMAKE_CXX_COMPILE_FEATURES AND NOT cxx_std_20 IN_LIST CMAKE_CXX_COMPILE_FEATURES)
-    message(FATAL_ERROR "peerq needs C++20, which ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} "
-      "does not have. ${platforms}")
+  if(CMAKE_CXX_COMPILE_FEATURES AND NOT cxx_std_23 IN_LIST CMAKE_CXX_COMPILE_FEATURES)
+    message(FATAL_ERROR "Building peerq needs C++23, which ${CMAKE_CXX_COMPILER_ID} "
+      "${CMAKE_CXX_COMPILER_VERSION} does not have. ${platforms}")
   endif()
   set(header "${PROJECT_SOURCE_DIR}/include/peerq/base/platform.hpp")
   set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)

@@ -26,12 +26,14 @@ jobs:
       - name: Install git, without which the checkout has no history
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git zstd
+          apt-get install -y --no-install-recommends ca-certificates git zstd bzip2
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/install_tools gcc cmake node
       - name: Keep the compiler cache, and the record of what passed clang-tidy
         uses: actions/cache@v5
         with:

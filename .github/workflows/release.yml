@@ -18,7 +18,7 @@ jobs:
       - name: Install git
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git
+          apt-get install -y --no-install-recommends ca-certificates git bzip2
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v5
         with:
@@ -31,6 +31,8 @@ jobs:
             echo "the tag is $GITHUB_REF_NAME, but include/peerq/version.hpp says $version" >&2
             exit 1
           fi
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/install_tools cmake
       - run: ./run package build/assets
       - uses: actions/upload-artifact@v6
         with:

@@ -15,16 +15,18 @@ system_prefixes="/usr/local /usr"
 conda_prefix=
 if [ -n "${CONDA_PREFIX:-}" ] && [ -x "$CONDA_PREFIX/bin/c++" ]; then conda_prefix=$CONDA_PREFIX; fi
 
-# Prints whose package names apply: bookworm (Debian 12), noble (Ubuntu 24.04), ubuntu, debian, or nothing.
+# Prints whose package names apply: bookworm (Debian 12), trixie (Debian 13), noble (Ubuntu 24.04), ubuntu,
+# debian, or nothing.
 distribution() (
   ID= && ID_LIKE= && UBUNTU_CODENAME=
   [ ! -f "$etc/os-release" ] || . "$etc/os-release"
   command -v dpkg-query >/dev/null || exit 0
   case " $ID $ID_LIKE :$UBUNTU_CODENAME:$(cat "$etc/debian_version" 2>/dev/null)" in
-    *:focal:* | *:jammy:* | *:1[01] | *:1[01].*) ;; # their CMake and Boost are too old
+    *:focal:* | *:jammy:* | *:1[01] | *:1[01].*) ;; # their compiler and Boost are too old
     *:noble:*) echo noble ;;
     *" ubuntu "*) echo ubuntu ;;
     *" debian "*:12 | *" debian "*:12.*) echo bookworm ;;
+    *" debian "*:13 | *" debian "*:13.*) echo trixie ;;
     *" debian "*) echo debian ;;
   esac
 )
@@ -47,7 +49,9 @@ package_in() {
     noble:libraft-dev) ;; # 0.22.0 has a double free, so CMake builds 0.22.1
     noble:python3-scikit-build-core) ;; # too old
     noble:awscli | noble:chromium* | ubuntu:chromium*) ;; # only snaps
-    *:nodejs | *:npm) is_present node && is_present npm || echo "$2" ;;
+    trixie:cmake) echo cmake/trixie-backports ;;
+    bookworm:cmake | noble:cmake | ubuntu:cmake) ;; # too old
+    *:-) ;;
     *) echo "$2" ;;
   esac
 }
@@ -56,11 +60,18 @@ package_in() {
 is_present() {
   case $1 in
     -) ;;
+    *\>=*) is_at_least "${1%>=*}" "${1#*>=}" ;;
     c++) command -v "${CXX:-c++}" >/dev/null || is_present g++ || is_present clang++ ;;
     \<*) has_header "$(echo "$1" | tr -d '<>')" ;;
     *.py) has_module "${1%.py}" ;;
     *) (PATH=$PATH:/usr/sbin:/sbin && { command -v "$1" || command -v "$1-16"; }) >/dev/null ;;
   esac
+}
+
+# is_at_least PROGRAM VERSION
+is_at_least() {
+  version=$("$1" --version 2>/dev/null | grep -oE '[0-9]+\.[0-9]+' | head -n 1)
+  [ -n "$version" ] && printf '%s\n' "$2" "$version" | sort -CV
 }
 
 has_module() {
@@ -80,18 +91,19 @@ has_header() {
 }
 
 # Prints "install PACKAGE" for what apt provides, installed or not, and "absent NAME" for what else is
-# missing. An empty DISTRIBUTION has no apt.
+# missing. A program that needs a certain version may come from anywhere; "upgrade PACKAGE" provides it if it
+# does not. An empty DISTRIBUTION has no apt.
 # survey DISTRIBUTION GROUP...
 survey() {
   names=$1
   shift
   requirements_of "$@" | while read -r package probe name; do
     package=$([ -z "$names" ] || package_in "$names" "$package")
-    if [ -n "$package" ]; then
-      echo "install $package"
-    elif ! is_present "$probe"; then
-      echo "absent $name: ${probe%.py}"
-    fi
+    case $package:$probe in
+      :*) is_present "$probe" || echo "absent $name: ${probe%.py}" ;;
+      *\>=*) is_present "$probe" || echo "upgrade $package" ;;
+      *) echo "install $package" ;;
+    esac
   done
 }
 
@@ -115,12 +127,12 @@ apt_sources_with() {
   done
 }
 
-# Adds the backports suite from the mirror that this machine already uses for Debian 12.
+# enable_backports SUITE: adds its backports, from the mirror that this machine already uses for it.
 enable_backports() {
-  [ -z "$(apt_sources_with bookworm-backports)" ] || return 0
-  source=$(apt_sources_with bookworm | head -n 1)
+  [ -z "$(apt_sources_with "$1-backports")" ] || return 0
+  source=$(apt_sources_with "$1" | head -n 1)
   if [ -z "$source" ]; then
-    echo "run: found no apt source of bookworm to take the backports suite from" >&2
+    echo "run: found no apt source of $1 to take the backports suite from" >&2
     exit 1
   fi
   signed_by=$(printf '%s' "$source" | cut -d '|' -f 2)
@@ -128,7 +140,7 @@ enable_backports() {
   {
     echo "Types: deb"
     echo "URIs: ${source%%|*}"
-    echo "Suites: bookworm-backports"
+    echo "Suites: $1-backports"
     echo "Components: main"
     [ -z "$signed_by" ] || echo "Signed-By: $signed_by" | tr '\001' '\n'
     [ -z "$trusted" ] || echo "Trusted: $trusted"
@@ -156,7 +168,7 @@ apt_quietly() {
 install_packages() {
   if ! can_be_root; then
     echo "run: packages are missing; as root: apt-get install --no-install-recommends $*" >&2
-    case $* in *bookworm-backports*) echo "run: (with the suite bookworm-backports enabled)" >&2 ;; esac
+    case $* in *-backports*) echo "run: (with the suite $(distribution)-backports enabled)" >&2 ;; esac
     echo "run: without root, environment.yml provides what builds and tests peerq" \
       "(docs/manual/start/platforms.md)" >&2
     exit 1
@@ -165,7 +177,7 @@ install_packages() {
   mkdir -p "$builds"
   (
     flock 9 # `apt-get update` fails instead of waiting for another run's lock
-    case $* in *bookworm-backports*) enable_backports ;; esac
+    case $* in *-backports*) enable_backports "$(distribution)" ;; esac
     apt_quietly as_root update
     apt_quietly as_root install --no-install-recommends "$@"
   ) 9>"$builds/apt.lock" || exit 1
@@ -177,7 +189,7 @@ report_absent() {
   if [ -n "$conda_prefix" ]; then
     echo "run: add them to the environment $conda_prefix, or leave it"
   else
-    echo "run: install them, with their headers; CMAKE_PREFIX_PATH can name other places"
+    echo "run: install them, and a library with its headers; CMAKE_PREFIX_PATH can name other places"
   fi
   echo "run: environment.yml provides what ./run demo, example and test need (docs/manual/start/platforms.md)"
 }
@@ -202,7 +214,7 @@ need() {
       conda:build | conda:test | conda:examples | conda:bench | conda:docs | conda:mqtt)
         from_conda="$from_conda $group"
         ;;
-      conda:clang | conda:package | conda:arm64 | conda:gcc11 | conda:released)
+      conda:clang | conda:package | conda:arm64 | conda:released)
         echo "run: this command needs the system's compilers; leave the environment $conda_prefix" >&2
         exit 1
         ;;
@@ -219,6 +231,7 @@ need() {
   [ -z "$from_conda" ] || expand_conda_zones
   missing=$(echo "$found" | sed -n 's/^install //p')
   [ -z "$missing" ] || missing=$(missing_of $missing)
+  missing=$missing$(echo "$found" | sed -n 's/^upgrade / /p')
   [ -z "$missing" ] || install_packages $missing
 }
 

@@ -162,7 +162,7 @@ run_test() {
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
   [ -z "$simulations" ] || [ "$all:$filter" = 1: ] ||
     wrong_usage "test: --simulations needs --all, and no FILTER"
-  need build test $([ -z "$all$full$filter" ] || echo examples) ${all:+clang file_systems package clients}
+  need build test $([ -z "$all$full$filter" ] || echo examples) ${all:+gcc clang file_systems package clients}
   [ -z "$all" ] || unpack_prometheus
   status=0 && steps=0 && failures= && summaries= && scope=
   if [ -n "$filter" ]; then

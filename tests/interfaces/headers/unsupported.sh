@@ -54,5 +54,5 @@ refused 'peerq supports only 64-bit targets' '-U__SIZEOF_POINTER__ -D__SIZEOF_PO
 refused 'peerq supports only little-endian targets' '-U__BYTE_ORDER__ -D__BYTE_ORDER__=__ORDER_BIG_ENDIAN__'
 mkdir "$work/old_library"
 : >"$work/old_library/version"
-refused 'peerq needs a standard library with' "-I$work/old_library"
+refused 'peerq needs the standard library of C++20' "-I$work/old_library"
 exit $status

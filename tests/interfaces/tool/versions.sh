@@ -28,7 +28,7 @@ create_data() {
 project() {
   mkdir project
   cat >project/CMakeLists.txt <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(versions $2)
 list(APPEND CMAKE_MODULE_PATH "$source/cmake")
 find_package($1 REQUIRED)

@@ -13,8 +13,8 @@ mkdir tools utilities
 cp "$source_dir/run" "$source_dir/CMakePresets.json" .
 cp -r "$source_dir/tools/dev" tools/
 echo "etc=$work/system/etc system_prefixes=$work/system/usr" >>tools/dev/packages.sh
-for name in awk cat cmp cp cut dirname env flock grep head mkdir nice nproc printenv sed sh tail tr wc xargs
-do
+for name in awk cat cmp cp cut dirname env flock grep head mkdir nice nproc printenv sed sh sort tail tr wc \
+  xargs; do
   ln -s "$(command -v $name)" utilities/
 done
 
@@ -35,14 +35,17 @@ system() {
   program system/bin/sudo 'AS_ROOT=1 exec "$@"'
   [ $# -eq 2 ] || return 0
   echo "$2" >system/etc/debian_version
-  echo 'deb http://a.example/debian bookworm main' >system/etc/apt/sources.list
+  printf 'deb http://a.example/debian %s main\n' bookworm trixie >system/etc/apt/sources.list
   program system/bin/dpkg-query
   program system/bin/apt-get '[ -n "${AS_ROOT:-}" ]'
   build_tools system/bin
 }
 
+# versioned FILE TEXT: a program that answers --version with this text.
+versioned() { program "$1" "[ \"\$1\" != --version ] || echo '$2'"; }
+
 build_tools() {
-  program "$1/cmake"
+  versioned "$1/cmake" 'cmake version 4.4.0'
   program "$1/ctest" 'case $* in *"-L loop_device"*) echo "Total Tests: ${LOOP_TESTS:-0}" ;; esac'
 }
 
@@ -52,7 +55,7 @@ provide() {
   shift
   for probe in $(awk -v groups=" $* " 'index(groups, " " $1 " ") { print $3 }' tools/dev/packages.txt); do
     case $probe in
-      - | flock | *.py) ;;
+      - | flock | cmake* | *.py) ;;
       \<*) program "$prefix/include/$(echo "$probe" | tr -d '<>')" ;;
       c++) program "$prefix/bin/c++" 'exit 1' ;; # it finds no header by itself
       *) program "$prefix/bin/$probe" ;;
@@ -108,7 +111,7 @@ has calls '^unshare --user .* ctest --test-dir'
 
 title="loop devices need sudo, and the trees are given back"
 program system/bin/chown
-program system/bin/node
+versioned system/bin/node v26.0.0
 program system/bin/npm
 mkdir -p build/prometheus
 run 0 LOOP_TESTS=1 PEERQ_RAFT_SOURCE='a b' ./run test xfs
@@ -133,12 +136,33 @@ run 0 AS_ROOT=1 ./run test
 installs libboost-dev libraft-dev libcatch2-dev
 lacks calls '^sudo|backports'
 
+title="Debian 13 gets CMake from its backports, also if an older one is installed"
+program system/bin/dpkg-query 'shift 2; printf "installed %s\n" "$@"'
+versioned system/bin/cmake 'cmake version 3.31.6'
+run 0 AS_ROOT=1 ./run test
+installs cmake/trixie-backports
+has system/etc/apt/sources.list.d/peerq-backports.sources '^Suites: trixie-backports$'
+
+title="versions are compared as numbers"
+versioned system/bin/cmake 'cmake version 4.10.1'
+run 0 AS_ROOT=1 ./run test
+lacks calls '^apt-get'
+
+title="Debian 12 lists the programs that it has only in older versions"
+system 'ID=debian' 12.9
+versioned system/bin/cmake 'cmake version 3.25.1'
+versioned system/bin/g++ 'g++ (Debian 12.2.0-14) 12.2.0'
+versioned system/bin/node v18.19.0
+run 1 ./run test --all
+for name in 'CMake: cmake>=4.4' 'GCC: g\+\+>=16' 'Node.js: node>=26'; do has output "^  $name\$"; done
+lacks calls '^apt-get'
+
 for title in "sudo refuses" "there is no sudo"; do
   system 'ID=debian' 13.1
   if [ "$title" = "sudo refuses" ]; then program system/bin/sudo 'exit 1'; else rm system/bin/sudo; fi
   run 1 ./run test
   has output 'as root: apt-get install .*libfmt-dev'
-  lacks calls '^(apt-get|cmake)'
+  lacks calls '^(apt-get|cmake --preset)'
 done
 
 title="a derivative of Debian 12"

@@ -20,7 +20,7 @@ check() {
 mkdir 'a project'
 cd 'a project'
 cat >CMakeLists.txt <<'TEXT'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small CXX)
 include("${UNITS}")
 add_library(small STATIC)
@@ -88,7 +88,7 @@ with_parent() (
   cd '../a parent'
   echo 'int main() { return 0; }' >main.cpp
   cat >CMakeLists.txt <<TEXT
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(parent CXX)
 $1
 add_subdirectory("../a project" small)

@@ -14,7 +14,6 @@ peerq_platform_test(other_boost "an application with another Boost and its own L
 peerq_platform_test(conda "the tests pass in the environment of environment.yml")
 peerq_platform_test(conan "Conan makes a package that runs the README's first program")
 peerq_platform_test(libcxx "the newest clang builds peerq with libc++")
-peerq_platform_test(gcc11 "g++ 11 builds peerq")
 peerq_platform_test(arm64 "the tests pass on arm64, and directories open on both architectures"
   "PEERQ_NATIVE_PROGRAM=$<TARGET_FILE:compatibility>")
 peerq_platform_test(image "the container image serves from an empty root")

@@ -41,8 +41,11 @@ if(NOT TARGET fmt::fmt)
 endif()
 TEXT
 
-build_and_run_programs -DCMAKE_PREFIX_PATH="$work/libraries" -Dfmt_DIR="$work/fmt" \
-  -DPEERQ_RAFT_SOURCE="$work/sources/raft"
+cmake -S "$source_dir" -B "$work/build" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0 \
+  -DPEERQ_WITH_HTTP=ON -DPEERQ_BUILD_BENCHMARKS=OFF -DPEERQ_BUILD_ALL_EXAMPLES=ON -DPEERQ_DOWNLOAD=OFF \
+  -DCMAKE_PREFIX_PATH="$work/libraries" -Dfmt_DIR="$work/fmt" -DPEERQ_RAFT_SOURCE="$work/sources/raft"
+cmake --build "$work/build" -t examples/all tools/all tools/demo/all compatibility
+ctest --test-dir "$work/build" --output-on-failure --no-tests=error -R '^example: |^compatibility: .* whole$'
 
 needed=$(readelf -d "$work/build/bin/peerq" | grep NEEDED)
 if ! echo "$needed" | grep -qF libc++.so || echo "$needed" | grep -F libstdc++; then

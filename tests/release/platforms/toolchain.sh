@@ -1,4 +1,4 @@
-# What conda.sh, gcc11.sh and libcxx.sh share; sourced with their arguments SOURCE_DIR and WORK_DIR.
+# What conan.sh, conda.sh and libcxx.sh share; sourced with their arguments SOURCE_DIR and WORK_DIR.
 set -eu
 [ $# -ge 2 ] || { echo "usage: ${0##*/} SOURCE_DIR WORK_DIR" >&2; exit 2; }
 mkdir -p "$2"
@@ -18,13 +18,3 @@ conda_environment() {
 }
 
 in_environment() { micromamba run --prefix "$work/env" "$@"; }
-
-# build_and_run_programs CMAKE_ARGUMENTS...: builds the libraries, the tool, the examples and the demo without
-# optimization, runs the examples and the demo, and opens the data that the releases wrote.
-build_and_run_programs() {
-  cmake -S "$source_dir" -B "$work/build" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0 \
-    -DPEERQ_WITH_HTTP=ON -DPEERQ_BUILD_BENCHMARKS=OFF -DPEERQ_BUILD_ALL_EXAMPLES=ON -DPEERQ_DOWNLOAD=OFF "$@"
-  cmake --build "$work/build" -t examples/all tools/all tools/demo/all compatibility
-  ctest --test-dir "$work/build" --output-on-failure --no-tests=error \
-    -R '^example: |^compatibility: .* whole$'
-}

@@ -1,5 +1,5 @@
 # An application with its own Boost (the headers in HOST_BOOST) and its own LMDB, and an installed peerq.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(other_boost LANGUAGES CXX)
 
 add_library(Boost::headers INTERFACE IMPORTED)

@@ -1,5 +1,5 @@
 # A user's project that fetches peerq from PEERQ_URL or, without that, finds an installed one.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(peerq_user LANGUAGES CXX)
 
 # Its own headers and find modules for LMDB and libraft, which peerq must not read.
