@@ -8,7 +8,9 @@ file(GLOB json CONFIGURE_DEPENDS sqs/protocol/json_input.cpp sqs/protocol/respon
 list(REMOVE_ITEM sources ${json})
 peerq_add_units(peerq_http sources)
 # Every message body passes through the loops of Boost.JSON. They get an inlining budget of their own.
-peerq_add_units(peerq_http json $<$<NOT:$<CONFIG:Debug,MinSizeRel>>:-O2>)
+# g++ 16 guesses a wrong type for a shared pointer in nlohmann/json, and warns about the unreachable branch.
+peerq_add_units(peerq_http json $<$<NOT:$<CONFIG:Debug,MinSizeRel>>:-O2>
+  $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>)
 peerq_private_boost(peerq_http)
 target_link_libraries(peerq_http PUBLIC peerq_core
   PRIVATE fmt::fmt OpenSSL::SSL PrometheusCore::PrometheusCore
