@@ -34,3 +34,22 @@ if(IS_DIRECTORY "${peerq_compiler_prefix}/conda-meta")
   list(APPEND CMAKE_PREFIX_PATH "${peerq_compiler_prefix}")
   list(APPEND CMAKE_SYSTEM_IGNORE_PREFIX_PATH / /usr)
 endif()
+
+# A libstdc++ that was configured for a glibc before 2.30, as conda-forge's is, measures every timed wait of a
+# condition variable by the wall clock. A step of that clock back would stop peerq's timers for as long.
+include(CheckCXXSourceCompiles)
+check_cxx_source_compiles("
+  #include <pthread.h>
+  #include <cstddef>
+  #if !defined(__GLIBCXX__) || defined(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT)
+  #error its waits use the monotonic clock
+  #endif
+  auto* function = &pthread_cond_clockwait;
+  int main() {}" PEERQ_MUST_ENABLE_CLOCKWAIT)
+
+# peerq_monotonic_waits(<target>): makes the target's timed waits use the monotonic clock.
+function(peerq_monotonic_waits target)
+  if(PEERQ_MUST_ENABLE_CLOCKWAIT)
+    target_compile_definitions(${target} PRIVATE _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
+  endif()
+endfunction()

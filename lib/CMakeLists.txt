@@ -7,6 +7,7 @@ file(COPY_FILE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "${CMAKE_CURRENT_BINA
 function(peerq_library target output)
   add_library(${target} "${PROJECT_BINARY_DIR}/lib/empty.cpp")
   peerq_target(${target})
+  peerq_monotonic_waits(${target})
   set_target_properties(${target} PROPERTIES OUTPUT_NAME ${output} INSTALL_RPATH "$ORIGIN"
     VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
   target_include_directories(${target}

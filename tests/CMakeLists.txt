@@ -38,6 +38,10 @@ peerq_test_suite(integration TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
 if(NOT PEERQ_SANITIZE MATCHES "thread") # it replaces operator new
   peerq_test_suite(properties/allocations TIMEOUT 300)
 endif()
+if(NOT PEERQ_SANITIZE) # it replaces clock_gettime
+  peerq_test_suite(properties/wall_clock TIMEOUT 60)
+  target_sources(peerq_wall_clock PRIVATE properties/soak/progress/clocks.cpp)
+endif()
 if(PEERQ_WITH_HTTP)
   peerq_test_suite(interfaces/http TIMEOUT 300 PROGRAM peerq_http_tests LIBRARIES peerq_http)
   if(TARGET peerq_allocations)

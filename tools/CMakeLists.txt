@@ -2,3 +2,4 @@
 # scripts behind ./run.
 include(PeerqTests)
 peerq_programs(peerq_ RECURSE LINK peerq::peerq fmt::fmt WITHOUT demo)
+peerq_monotonic_waits(peerq_peerq)

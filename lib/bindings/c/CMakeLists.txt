@@ -5,6 +5,7 @@ add_library(peerq::c ALIAS peerq_c)
 set_target_properties(peerq_c PROPERTIES EXPORT_NAME c SOVERSION 1 VERSION 1.0.0
   PEERQ_EXPORTS "${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
 peerq_target(peerq_c)
+peerq_monotonic_waits(peerq_c)
 set_property(TARGET peerq_c PROPERTY INTERFACE_COMPILE_FEATURES "") # its users need no C++ compiler
 peerq_folder(peerq_c)
 target_include_directories(peerq_c

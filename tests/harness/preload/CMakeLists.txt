@@ -8,7 +8,7 @@ foreach(source IN LISTS sources)
   cmake_path(GET source STEM name)
   add_library(preload_${name} MODULE "${source}")
   set_target_properties(preload_${name} PROPERTIES
-    CXX_STANDARD 20 LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+    CXX_STANDARD 23 LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
   target_link_libraries(preload_${name} PRIVATE ${CMAKE_DL_LIBS})
   if(PEERQ_SANITIZE)
     target_compile_options(preload_${name} PRIVATE "-fno-sanitize=all")
