@@ -51,9 +51,13 @@ if(PEERQ_SANITIZE)
   endif()
 endif()
 
-# The language level, visibility and warnings of a target of ours. The public headers need only C++20.
+# peerq_target(<target> [AS_USER]): the language level, visibility and warnings of a target of ours. AS_USER
+# compiles it as C++20, which is all that the public headers may need.
 function(peerq_target target)
-  target_compile_features(${target} PUBLIC cxx_std_20 PRIVATE cxx_std_23 c_std_23)
+  target_compile_features(${target} PUBLIC cxx_std_20)
+  if(NOT "AS_USER" IN_LIST ARGN)
+    target_compile_features(${target} PRIVATE cxx_std_23 c_std_23)
+  endif()
   set_target_properties(${target} PROPERTIES
     CXX_EXTENSIONS OFF
     C_VISIBILITY_PRESET hidden

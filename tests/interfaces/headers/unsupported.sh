@@ -47,7 +47,7 @@ refused() {
 
 compiler_refuses 'peerq needs C++20' -std=c++17
 compiler_refuses 'peerq needs C++20' -std=c++11
-# CMake asks for C++20 itself. This is what g++ 10 then reports.
+# CMake asks for C++20 itself. A compiler that has only a draft of it then reports this.
 cmake_refuses 'peerq needs C++20' '-U__cplusplus -D__cplusplus=201709L'
 refused 'peerq supports only Linux' -U__linux__
 refused 'peerq supports only 64-bit targets' '-U__SIZEOF_POINTER__ -D__SIZEOF_POINTER__=4'

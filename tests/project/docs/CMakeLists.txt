@@ -22,7 +22,7 @@ function(peerq_docs_program name page)
     COMMAND awk -v "directory=${programs}" -f "${extract}" "${text}"
     DEPENDS "${text}" "${extract}" VERBATIM)
   add_executable(${target} "${programs}/${name}.cpp")
-  peerq_target(${target})
+  peerq_target(${target} AS_USER)
   target_link_libraries(${target} PRIVATE ${ARGN} peerq::peerq)
   set_target_properties(${target} PROPERTIES
     OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY "${programs}" EXPORT_COMPILE_COMMANDS OFF)

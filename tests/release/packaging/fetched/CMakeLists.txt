@@ -1,5 +1,5 @@
 # A user's project that fetches peerq from PEERQ_URL and builds the README's first program, HELLO.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25) # the policies of a project that is older than the CMake it runs on
 project(peerq_user LANGUAGES CXX)
 
 include(FetchContent)
