@@ -1,5 +1,5 @@
 # The instructions and allocations of a life cycle must stay below 110 % of the figures recorded here. These
-# are from the preset `release` with g++ 16 on Debian 12 for x86-64. Lower them when a change makes the path
+# apply to the preset `release` with g++ 16 on Debian 12 for x86-64. Lower them when a change makes the path
 # shorter. The cheapest of nine rounds counts, so that the machine's load does not matter. Occasional work,
 # such as a checkpoint, is therefore left to the benchmarks.
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" OR BUILD_SHARED_LIBS)
@@ -20,11 +20,11 @@ endfunction()
 
 peerq_cost_test("a memory queue" 19400 3 node memory)
 peerq_cost_test("a memory queue beside idle queues" 19400 3 node memory --idle-queues 1000)
-peerq_cost_test("a durable queue" 82200 14.5 node sync)
+peerq_cost_test("a durable queue" 78000 14.5 node sync)
 peerq_cost_test("a durable queue in batches" 7250 1.7 node sync --calls batches)
 peerq_cost_test("a FIFO queue in batches" 19100 4.9 node sync --calls fifo-batches)
-peerq_cost_test("a durable queue through Client::open" 111800 48 client sync)
-peerq_cost_test("a memory queue through Client::open" 26300 6.1 client memory)
+peerq_cost_test("a durable queue through Client::open" 105100 48 client sync)
+peerq_cost_test("a memory queue through Client::open" 25400 6.1 client memory)
 peerq_cost_test("a default consumer" 7950 2.7 node sync --calls consumer)
 
 # This test needs strace.
