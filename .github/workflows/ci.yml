@@ -43,3 +43,5 @@ jobs:
           key: ci-${{ github.sha }}
           restore-keys: ci-
       - run: .ci/run
+        env:
+          CCACHE_COMPILERCHECK: '%compiler% --version' # g++ is installed anew for each run
