@@ -189,7 +189,7 @@ report_absent() {
   if [ -n "$conda_prefix" ]; then
     echo "run: add them to the environment $conda_prefix, or leave it"
   else
-    echo "run: install them, and a library with its headers; CMAKE_PREFIX_PATH can name other places"
+    echo "run: install them, including the libraries' headers; CMAKE_PREFIX_PATH can name other places"
   fi
   echo "run: environment.yml provides what ./run demo, example and test need (docs/manual/start/platforms.md)"
 }
