@@ -141,6 +141,20 @@ TEST_CASE("allocations: a node with a spread queue works or fails") {
   CHECK(sweep_allocations(use_spread_queue, GENERATE(std::int64_t{1}, FailingAllocations::all), 20) == "");
 }
 
+// The sweeps try only a sample. This test tries each of the early allocations, which include those of the
+// constructors of the node's parts. Trying the later ones, of the recovery, would take minutes.
+TEST_CASE("allocations: a failure in a constructor does not end the process") {
+  constexpr std::int64_t early_allocations = 2'000;
+  const TemporaryDirectory directory;
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  REQUIRE(Node::open(options));
+  for (std::int64_t successes = 0; successes < early_allocations; ++successes) {
+    const FailingAllocations failing(successes);
+    AllocationTrial::attempt([&] { (void)Node::open(options); });
+  }
+  CHECK(Node::open(options));
+}
+
 TEST_CASE("allocations: a read from a spread queue leaves no replica open") {
   CHECK(sweep_allocations(read_spread_queue, 1, 60) == "");
 }

@@ -43,7 +43,7 @@ Error check_may_receive(const node::ReceiveRequest& receive, const node::Catalog
 /// **Ownership** the router owns the receiver. **Thread** any.
 class PartReceiver {
  public:
-  explicit PartReceiver(Router& router) noexcept : router_(router) {}
+  explicit PartReceiver(Router& router) : router_(router) {}
 
   /// Both functions return a pointer to this receiver that shares the ownership of the router.
   std::shared_ptr<PartReceiver> shared_from_this() { return {router_.shared_from_this(), this}; }
