@@ -44,4 +44,4 @@ jobs:
           restore-keys: ci-
       - run: .ci/run
         env:
-          CCACHE_COMPILERCHECK: '%compiler% --version' # g++ is installed anew for each run
+          CCACHE_COMPILERCHECK: '%compiler% --version' # each run reinstalls g++, which changes its mtime
