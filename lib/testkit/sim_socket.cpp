@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "peerq/port/framing.hpp"
+
 namespace peerq::testkit {
 
 namespace {
@@ -24,9 +26,7 @@ std::size_t segment_bytes(std::uint64_t bytes_per_second) {
 }
 
 SharedBytes concatenated(std::span<const SharedBytes> parts) {
-  std::size_t size = 0;
-  for (const SharedBytes& part : parts) size += part.size();
-  auto [frame, room] = SharedBytes::allocate(size);
+  auto [frame, room] = SharedBytes::allocate(port::size_of(parts));
   auto at = room.begin();
   for (const SharedBytes& part : parts) at = std::copy(part.bytes().begin(), part.bytes().end(), at);
   return std::move(frame);

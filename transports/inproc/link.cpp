@@ -113,8 +113,7 @@ void Link::open(std::shared_ptr<port::ConnectionHandler> server_handler, std::sh
 }
 
 Result<void> Link::send(Role from, std::span<const SharedBytes> parts) {
-  std::size_t size = 0;
-  for (const SharedBytes& part : parts) size += part.size();
+  const std::size_t size = port::size_of(parts);
   if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
   SharedBytes frame = join_parts(parts, size);
 

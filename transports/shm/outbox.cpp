@@ -21,18 +21,12 @@ constexpr std::uint64_t trim_bytes_min = 32 * 1024;
 
 constexpr std::array<std::byte, port::frame_alignment> zeros{};
 
-std::size_t size_of(std::span<const SharedBytes> parts) noexcept {
-  std::size_t size = 0;
-  for (const SharedBytes& part : parts) size += part.size();
-  return size;
-}
-
 constexpr std::size_t padded(std::size_t size) noexcept { return size + port::padding_of(size); }
 
 }  // namespace
 
 Result<void> Outbox::send(std::span<const SharedBytes> parts) {
-  const std::size_t size = size_of(parts);
+  const std::size_t size = port::size_of(parts);
   if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
 
   Lock lock(mutex_);
@@ -49,7 +43,7 @@ Result<void> Outbox::send(std::span<const SharedBytes> parts) {
 bool Outbox::try_send_all(std::span<const std::vector<SharedBytes>> frames) {
   std::size_t total = 0;
   for (const auto& parts : frames) {
-    const std::size_t size = size_of(parts);
+    const std::size_t size = port::size_of(parts);
     if (size == 0) return false;
     total += padded(size);
   }
@@ -68,7 +62,7 @@ bool Outbox::is_within_limits(std::size_t size) const noexcept {
 template <class Parts>
 void Outbox::write_or_queue(std::span<Parts> frames, Lock& lock) {
   if (has_writer_ || !ring_ || !writing_.empty() || !waiting_.empty()) {
-    for (const auto& parts : frames) enqueue(waiting_, parts, {.left = padded(size_of(parts))});
+    for (const auto& parts : frames) enqueue(waiting_, parts, {.left = padded(port::size_of(parts))});
     return;
   }
   PEERQ_ASSERT(unsent_bytes() == 0 && unpublished_ == 0);
@@ -77,7 +71,7 @@ void Outbox::write_or_queue(std::span<Parts> frames, Lock& lock) {
   Outcome outcome = Outcome::written;
   Progress progress;
   for (; !frames.empty(); frames = frames.subspan(1)) {
-    const std::size_t size = size_of(frames.front());
+    const std::size_t size = port::size_of(frames.front());
     progress = {.left = padded(size)};
     outcome = write(frames.front(), size, progress);
     if (outcome != Outcome::written) break;
@@ -88,7 +82,8 @@ void Outbox::write_or_queue(std::span<Parts> frames, Lock& lock) {
     if (outcome == Outcome::corrupt) fail(ring_index_error());
     if (outcome == Outcome::ring_full) {
       enqueue(writing_, frames.front(), progress);
-      for (const auto& parts : frames.subspan(1)) enqueue(writing_, parts, {.left = padded(size_of(parts))});
+      for (const auto& parts : frames.subspan(1))
+        enqueue(writing_, parts, {.left = padded(port::size_of(parts))});
     }
     write_queued(lock);
   } catch (const std::bad_alloc&) {
@@ -108,7 +103,7 @@ void Outbox::abort_writing(Lock& lock) {
 }
 
 void Outbox::enqueue(std::deque<Frame>& queue, std::span<const SharedBytes> parts, Progress progress) {
-  queue.push_back({{parts.begin(), parts.end()}, size_of(parts), progress});
+  queue.push_back({{parts.begin(), parts.end()}, port::size_of(parts), progress});
   unsent_ += progress.left;
   was_above_low_ |= unsent_bytes() > limits_.unsent_bytes_low;
 }

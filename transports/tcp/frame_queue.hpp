@@ -16,13 +16,6 @@
 
 namespace peerq::tcp {
 
-/// The size of the frame that consists of these parts.
-inline std::size_t size_of(std::span<const SharedBytes> parts) noexcept {
-  std::size_t size = 0;
-  for (const SharedBytes& part : parts) size += part.size();
-  return size;
-}
-
 /// **Thread** one at a time.
 class FrameQueue {
  public:

@@ -10,6 +10,7 @@
 
 #include "os/patience.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/port/framing.hpp"
 
 namespace peerq::tcp {
 
@@ -31,7 +32,7 @@ Error closed_in_handshake() {
 }
 
 Result<void> check_frame(std::span<const SharedBytes> parts) {
-  const std::size_t size = size_of(parts);
+  const std::size_t size = port::size_of(parts);
   if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
   if (size > std::numeric_limits<std::uint32_t>::max())
     return Error(errc::invalid_argument, "cannot send a frame of 4 GiB or more");

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
+#include "peerq/port/framing.hpp"
 
 namespace peerq::tcp {
 
@@ -17,7 +18,7 @@ constexpr auto stream_gap = std::chrono::microseconds(10);
 template <class Frames>
 SendQueue::Action SendQueue::push_frames(const Frames& frames) {
   std::size_t size = 0;
-  for (const auto& parts : frames) size += size_of(parts);
+  for (const auto& parts : frames) size += port::size_of(parts);
   const std::lock_guard lock(mutex_);
   if (refuses_frames_) return Action::refuse;
   const std::size_t unsent = unsent_bytes() + size;
@@ -27,7 +28,7 @@ SendQueue::Action SendQueue::push_frames(const Frames& frames) {
   }
   const std::size_t previous_end = incoming_.end_position();
   try {
-    for (const auto& parts : frames) incoming_.push(parts, size_of(parts));
+    for (const auto& parts : frames) incoming_.push(parts, port::size_of(parts));
   } catch (...) {
     incoming_.truncate(previous_end);
     throw;

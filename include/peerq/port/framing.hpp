@@ -38,6 +38,13 @@ inline Error frame_size_error(std::size_t size, std::size_t limit) {
           "received a frame of " + std::to_string(size) + " bytes; the limit is " + std::to_string(limit)};
 }
 
+/// The size of the frame that consists of these parts.
+inline std::size_t size_of(std::span<const SharedBytes> parts) noexcept {
+  std::size_t size = 0;
+  for (const SharedBytes& part : parts) size += part.size();
+  return size;
+}
+
 constexpr std::size_t padding_of(std::size_t frame_size) noexcept {
   return (0 - frame_size) % frame_alignment;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "peerq/port/framing.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
 
@@ -122,9 +123,7 @@ void PeerLink::send(std::vector<port::PeerEnvelope>&& words) const {
 
 /// Sends one frame. A failure is not returned, because it also ends the connection, which `on_end` handles.
 void PeerLink::transmit(port::Connection& connection, std::span<const SharedBytes> parts) const {
-  std::size_t bytes = 0;
-  for (const SharedBytes& part : parts) bytes += part.size();
-  if (connection.send(parts)) queued_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+  if (connection.send(parts)) queued_bytes_.fetch_add(port::size_of(parts), std::memory_order_relaxed);
 }
 
 std::optional<std::size_t> PeerLink::unsent_bytes() const {
