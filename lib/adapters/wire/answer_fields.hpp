@@ -9,6 +9,7 @@ namespace peerq::wire {
 
 /// The sizes of the first versions of these structs.
 inline constexpr std::size_t config_words_min = 6;
+inline constexpr std::size_t group_words_min = 6;
 inline constexpr std::size_t user_words_min = 6;
 
 template <ReaderOf<schema::Shown::Config> In, class Out>
@@ -133,7 +134,7 @@ template <ReaderOf<schema::Shown::Groups> In, class Out>
 void map_fields(auto io, auto& page) {
   if (io.flag(&In::getHasNext, &Out::setHasNext, page.next))
     io.even_empty().blob(&In::getNext, &Out::initNext, *page.next);
-  io.list(&In::getGroups, &Out::initGroups, page.groups);
+  io.list(&In::getGroups, &Out::initGroups, page.groups, io.room_for(group_words_min));
 }
 
 template <ReaderOf<schema::Shown::Schedule> In, class Out>
