@@ -8,6 +8,7 @@
 #include "call/own_payloads.hpp"
 #include "call/reorder_buffer.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/port/framing.hpp"
 #include "remote/encodings.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/releases.hpp"
@@ -17,12 +18,12 @@ namespace peerq::remote {
 namespace {
 
 /// While the connection has more unsent bytes than this, the server reads no calls, and holds back the
-/// answers to receives.
+/// answers to receives and queries.
 constexpr std::size_t answers_unsent_max = 16 * 1024 * 1024;
-/// The limit on the payload bytes in the answers that are held back. Above it, the client is disconnected.
-/// The limit is twice the byte budget that `OpenCalls` gives to a client's receives, because a receive always
-/// gets at least one message, and so can exceed that budget.
-constexpr std::size_t delivery_bytes_max = 512 * 1024 * 1024;
+/// The limit on the bytes of the answers that are held back. Above it, the client is disconnected. The limit
+/// is twice the byte budget that `OpenCalls` gives to a client's receives, because a receive always gets at
+/// least one message, and so can exceed that budget.
+constexpr std::size_t held_bytes_max = 512 * 1024 * 1024;
 /// The list of finished calls keeps its memory for the next batch, up to this many entries.
 constexpr std::size_t finished_capacity_max = 1024;
 
@@ -222,26 +223,48 @@ void CallHandler::on_finished(node::Request& request) {
     for (auto& grant : call->reply.grants) node::detach_from_entry(grant.payload);
   }
   delivery_bytes_ += granted_bytes(*call);
-  const bool is_slow = delivery_bytes_ > delivery_bytes_max;
   deliveries_.push_back(std::move(call));
+  if (drop_if_slow(std::move(lock))) return;
+  node::CompletionBatch::at_end([self = shared_from_this()] { self->on_writable(); });
+}
+
+/// Ends the connection and returns true if too many bytes are held back for it. Releases `lock`.
+bool CallHandler::drop_if_slow(std::unique_lock<std::mutex> lock) {
+  if (delivery_bytes_ + query_answer_bytes_ <= held_bytes_max) return false;
   lock.unlock();
-  if (is_slow)
-    return channel_->drop({errc::slow_consumer, "the client is not reading the messages that it requested"});
-  node::CompletionBatch::at_end([self = shared_from_this()] {
-    self->send_deliveries();
-    self->update_flow_control();
-  });
+  channel_->drop({errc::slow_consumer, "the client is not reading the messages that it requested"});
+  return true;
+}
+
+/// Sends the answers together. Those to queries are held back once the connection has enough to send, because
+/// each may have several MiB.
+void CallHandler::send_answers(std::span<const node::RequestPointer> requests) {
+  std::vector<Frame> frames;
+  frames.reserve(requests.size());
+  std::size_t unsent_bytes = channel_->connection().unsent_bytes();
+  for (const auto& request : requests) {
+    Frame frame = encode_answer(*request);
+    const std::size_t bytes = port::size_of(frame);
+    if (request->kind != node::Kind::query || unsent_bytes <= answers_unsent_max) {
+      unsent_bytes += bytes;
+      frames.push_back(std::move(frame));
+      continue;
+    }
+    std::unique_lock lock(mutex_);
+    if (has_ended_) return;
+    query_answers_.push_back(std::move(frame));
+    query_answer_bytes_ += bytes;
+    if (drop_if_slow(std::move(lock))) return;
+  }
+  (void)channel_->connection().send_all(frames);  // A failure is reported by the end of the connection.
+  if (frames.size() != requests.size()) send_held_answers();
 }
 
 void CallHandler::send_finished() {
   std::unique_lock lock(mutex_);
   auto requests = std::exchange(finished_, {});
   lock.unlock();
-  std::vector<std::vector<SharedBytes>> frames;
-  frames.reserve(requests.size());
-  for (const auto& request : requests) frames.push_back(encode_answer(*request));
-  (void)channel_->connection().send_all(frames);  // A failure is reported by the end of the connection.
-  frames.clear();
+  send_answers(requests);
   const auto is_user_change = [](const auto& request) { return changes_user(*request); };
   if (const auto changes = std::ranges::count_if(requests, is_user_change); changes != 0) {
     lock.lock();
@@ -256,26 +279,38 @@ void CallHandler::send_finished() {
   update_flow_control_locked();
 }
 
-/// Sends the answers of finished receives one at a time. It sends only as fast as the client reads, because
-/// the client may have requested more messages than the connection can buffer.
-void CallHandler::send_deliveries() {
+/// Sends the answers that are held back one at a time. It sends only as fast as the client reads, because the
+/// client may have requested more than the connection can buffer. Queries go first, so that none waits for
+/// hundreds of MiB of received messages.
+void CallHandler::send_held_answers() {
   std::unique_lock lock(mutex_);
-  if (is_delivering_) return;
-  while (!deliveries_.empty() && channel_->connection().unsent_bytes() <= answers_unsent_max) {
-    const auto request = std::move(deliveries_.front());
-    deliveries_.pop_front();
-    const std::size_t bytes = granted_bytes(*request);
-    PEERQ_ASSERT(delivery_bytes_ >= bytes);
-    delivery_bytes_ -= bytes;
-    is_delivering_ = true;
+  if (is_sending_held_) return;
+  while ((!query_answers_.empty() || !deliveries_.empty()) &&
+         channel_->connection().unsent_bytes() <= answers_unsent_max) {
+    Frame frame;
+    node::RequestPointer receive;
+    if (!query_answers_.empty()) {
+      frame = std::move(query_answers_.front());
+      query_answers_.pop_front();
+      query_answer_bytes_ -= port::size_of(frame);
+    } else {
+      receive = std::move(deliveries_.front());
+      deliveries_.pop_front();
+      const std::size_t bytes = granted_bytes(*receive);
+      PEERQ_ASSERT(delivery_bytes_ >= bytes);
+      delivery_bytes_ -= bytes;
+    }
+    PEERQ_ASSERT(query_answers_.empty() == (query_answer_bytes_ == 0));
+    is_sending_held_ = true;
     lock.unlock();
-    (void)channel_->connection().send(encode_answer(*request));
+    if (receive != nullptr) frame = encode_answer(*receive);
+    (void)channel_->connection().send(frame);
     lock.lock();
-    is_delivering_ = false;
+    is_sending_held_ = false;
   }
 }
 
-std::vector<SharedBytes> CallHandler::encode_answer(node::Request& request) const {
+CallHandler::Frame CallHandler::encode_answer(node::Request& request) const {
   return channel_->config().protocol->encode(
       answer_of(request, request.call_number, context(request.origin.principal, request.is_forwarded)));
 }
@@ -312,7 +347,7 @@ void CallHandler::update_flow_control() {
 /// caller holds `mutex_` across both the decision and the action. Otherwise one thread's resume could run
 /// before another thread's earlier pause, and the connection would stay paused.
 void CallHandler::update_flow_control_locked() {
-  const bool is_backlogged = channel_->connection().unsent_bytes() > answers_unsent_max;
+  const bool is_backlogged = channel_->connection().unsent_bytes() + query_answer_bytes_ > answers_unsent_max;
   if (is_paused_) {
     if (!is_backlogged && calls_.has_drained()) set_paused(false);
   } else if (!has_ended_ && (is_backlogged || calls_.is_overloaded())) {
@@ -332,11 +367,11 @@ void CallHandler::set_paused(bool is_paused) {
 
 bool CallHandler::is_throttled(std::size_t unsent_bytes) {
   const std::lock_guard lock(mutex_);
-  return is_paused_ && unsent_bytes <= answers_unsent_max;
+  return is_paused_ && !calls_.has_drained() && unsent_bytes + query_answer_bytes_ <= answers_unsent_max;
 }
 
 void CallHandler::on_writable() {
-  send_deliveries();
+  send_held_answers();
   update_flow_control();
 }
 
@@ -359,6 +394,8 @@ void CallHandler::on_end() {
     waiting = calls_.to_cancel_on_disconnect();
     undelivered.swap(deliveries_);
     delivery_bytes_ = 0;
+    query_answers_.clear();
+    query_answer_bytes_ = 0;
   }
   // Cancel the newest call first. Otherwise a waiting send could proceed as soon as the older sends are
   // cancelled. It would then be stored before the client has retried those older sends (S61).

@@ -4,10 +4,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -102,15 +104,19 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   std::optional<port::Server> better_peer();
 
  private:
+  using Frame = std::vector<SharedBytes>;
+
   Result<node::RequestPointer> make_request(const port::Call& call, const SharedBytes& frame, SteadyTime now,
                                             const CallContext& caller);
   bool open(const node::RequestPointer& request, bool is_long_poll, bool is_forwarded);
   bool skips(const port::Call& call);
   bool relays(PeerId forwarder, ShardId shard);
   void on_finished(node::Request& request);
+  bool drop_if_slow(std::unique_lock<std::mutex> lock);
+  void send_answers(std::span<const node::RequestPointer> requests);
   void send_finished();
-  void send_deliveries();
-  std::vector<SharedBytes> encode_answer(node::Request& request) const;
+  void send_held_answers();
+  Frame encode_answer(node::Request& request) const;
   void send_error(std::uint64_t number, Error error) const;
   bool may_repeat(const node::Request& request);
   void release(const node::Request& receive);
@@ -164,9 +170,12 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   std::deque<std::shared_ptr<node::Request>> deliveries_;
   /// The sum of the payload bytes in `deliveries_`. An exception can leave it too high, but never too low.
   std::size_t delivery_bytes_ = 0;
-  /// Whether a thread is in the loop of `send_deliveries`. That thread also sends whatever is queued
+  /// The answers to queries that wait in the same way, and the sum of their sizes.
+  std::list<Frame> query_answers_;
+  std::size_t query_answer_bytes_ = 0;
+  /// Whether a thread is in the loop of `send_held_answers`. That thread also sends whatever is queued
   /// meanwhile.
-  bool is_delivering_ = false;
+  bool is_sending_held_ = false;
   RefusedPayload refused_;
 };
 

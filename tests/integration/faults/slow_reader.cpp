@@ -102,15 +102,21 @@ struct Besieged {
       std::make_shared<SteadySender>(client.create_queue("orders").value(), "neighbour", ledger)};
 };
 
+/// A login, and `count` queries for the first page of whole messages.
+StreamBytes page_queries(QueueId queue, std::size_t count) {
+  StreamBytes bytes = streamed_login();
+  for (std::size_t number = 1; number <= count; ++number) {
+    const StreamBytes query = streamed_page(queue, number);
+    bytes.insert(bytes.end(), query.begin(), query.end());
+  }
+  return bytes;
+}
+
 /// Asks for page after page of whole messages, and reads none.
 class Greedy {
  public:
   explicit Greedy(const Besieged& besieged) : socket_(besieged.server.addresses().front()) {
-    StreamBytes said = streamed_login();
-    for (std::size_t i = 1; i <= 8'000; ++i) {
-      const StreamBytes question = streamed_page(besieged.id, i);
-      said.insert(said.end(), question.begin(), question.end());
-    }
+    const StreamBytes said = page_queries(besieged.id, 8'000);
     // Until the server has not listened for a while.
     pollfd room{.fd = socket_.handle(), .events = POLLOUT, .revents = 0};
     for (Bytes left = said; !left.empty() && ::poll(&room, 1, 100) == 1;) {
@@ -150,6 +156,26 @@ TEST_CASE("faults: a client that never reads", "[faults][heavy]") {
     REQUIRE(all_stop(besieged.neighbour));
     CHECK(besieged.ledger.count(errc::ok) == besieged.ledger.count());
   }
+}
+
+TEST_CASE("faults: a client that reads gets every answer to many large queries at once", "[faults][heavy]") {
+  constexpr std::size_t messages = 200;
+  constexpr std::size_t body_bytes = 20'000;
+  constexpr std::size_t pages = 50;
+  constexpr std::size_t all_bodies_bytes = pages * messages * body_bytes;
+  Besieged besieged(messages, body_bytes);
+  RawSocket socket(besieged.server.addresses().front());
+  REQUIRE(socket.write(page_queries(besieged.id, pages)));
+  StreamBytes room(mebibyte);
+  std::size_t received = 0;
+  while (received < all_bodies_bytes) {
+    const std::size_t count = socket.read(room);
+    if (count == 0) break;
+    received += count;
+  }
+  CHECK(received >= all_bodies_bytes);
+  CHECK(!besieged.endings.has(errc::slow_consumer));
+  REQUIRE(all_stop(besieged.neighbour));
 }
 
 TEST_CASE("faults: a client that reads is shown more than one answer may hold", "[faults]") {

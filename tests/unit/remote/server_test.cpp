@@ -187,6 +187,20 @@ struct StagedClient {
     call.body = engine::Command{{}, engine::Receive{.queue = QueueId(1), .max_bytes = 64 * mebibyte}};
     say(call);
   }
+  /// Asks for a page, for which the node will have this one message.
+  void list(std::uint64_t number, const SharedBytes& message) const {
+    port::Call call{.number = number, .shard = data_shard, .proofs = {}, .body = {}};
+    call.body =
+        port::Ask{.question = port::Question::page, .queue = QueueId(1), .name = {}, .after = {}, .page = {}};
+    say(call);
+    auto& page = scene.service->requests.back()->get<node::QueryOf<node::ReadPage>>().result;
+    page.messages.emplace_back().payload.bytes = message;
+  }
+  /// Reads all that the server has sent.
+  void read() const {
+    connection->unsent = 0;
+    handler->on_writable();
+  }
   SharedBytes message(std::size_t size) const {
     const std::string body(size, 'x');
     port::MessageParts parts;
@@ -298,8 +312,7 @@ TEST_CASE("server: messages that a client has asked for go out as it takes them"
   for (std::size_t i = 0; i < 3; ++i) scene.service->finish(i);
   CHECK(client.connection->said.size() == 1);
   CHECK(client.connection->is_paused);
-  client.connection->unsent = 0;
-  client.handler->on_writable();
+  client.read();
   CHECK(client.connection->said.size() == 2);
   CHECK(client.heard<port::Answer>().number == 2);
   CHECK(client.connection->is_paused);
@@ -318,6 +331,63 @@ TEST_CASE("server: messages that a client has asked for go out as it takes them"
     CHECK(release.items.at(0).value_ms == engine::released_unseen);
   }
   CHECK(scene.lines().empty());
+}
+
+TEST_CASE("server: large answers to queries go out as the client reads, and before received messages") {
+  StagedServer scene;
+  const StagedClient client(scene, "ann");
+  const SharedBytes message = client.message(10 * mebibyte);
+  client.receive(100);
+  client.send(101, 1);
+  for (std::uint64_t i = 1; i <= 5; ++i) client.list(i, message);
+  client.connection->said.clear();
+  for (std::size_t i = 2; i < 7; ++i) scene.service->finish(i);
+  scene.service->finish(0);
+  CHECK(client.connection->said.size() == 2);
+
+  // A send is answered at once, but no further call is read while answers to queries are held back.
+  client.connection->unsent = 2 * mebibyte;
+  scene.service->finish(1);
+  CHECK(client.heard<port::Answer>().number == 101);
+  CHECK(client.connection->is_paused);
+
+  client.read();
+  CHECK(client.connection->said.size() == 5);
+  CHECK(client.heard<port::Answer>().number == 4);
+  CHECK(client.connection->is_paused);
+  client.read();
+  CHECK(client.connection->said.size() == 7);
+  CHECK(client.heard<port::Answer>().number == 100);
+  CHECK_FALSE(client.connection->is_paused);
+  CHECK(scene.lines().empty());
+}
+
+TEST_CASE("server: the answers to queries that wait for a client are limited in bytes") {
+  StagedServer scene;
+  const StagedClient client(scene, "ann");
+  const SharedBytes message = client.message(16 * mebibyte);
+  for (std::uint64_t i = 1; i <= 33; ++i) client.list(i, message);
+  client.connection->unsent = 32 * mebibyte;
+  std::size_t held = 0;
+  while (held < 33 && !client.connection->is_cancelled) scene.service->finish(held++);
+  CHECK(held == 32);
+  CHECK(client.connection->is_cancelled);
+  client.handler->on_end(errc::closed);
+}
+
+TEST_CASE("server: a client that stops in the middle of its backlog is taken for silent") {
+  StagedServer scene;
+  const StagedClient client(scene, "ann");
+  client.list(1, client.message(10 * mebibyte));
+  client.connection->unsent = 10 * mebibyte;
+  scene.service->finish(0);
+  CHECK(client.connection->is_paused);
+  client.connection->unsent = 8 * mebibyte;
+  scene.pass(59s);
+  CHECK_FALSE(client.connection->is_cancelled);
+  scene.pass(3s);
+  CHECK(client.connection->is_cancelled);
+  client.handler->on_end(errc::closed);
 }
 
 TEST_CASE("server: a cancellation states whether the call may be retried") {
