@@ -151,6 +151,29 @@ class Signals(Case):
                 self.interrupt(program)
                 self.assertTrue(program.finish(-signal.SIGINT).endswith("KeyboardInterrupt\n"))
 
+    def test_a_signal_that_does_not_wake_the_main_thread_ends_its_wait(self):
+        """The same happens if the signal comes after Python's last check, and before the system call."""
+        addresses = free_addresses(3)
+        for wait in ("jobs.receive(wait='10m')",
+                     "jobs.work(print)",
+                     "asyncio.run(jobs.work_async(print))",
+                     "runpy.run_module('peerq', run_name='__main__')",
+                     f"peerq.open_peer('peer', address='{addresses[0]}', peers={addresses}, key_file='key',"
+                     " forming_timeout='10m')"):
+            with self.subTest(wait):
+                output = self.python(f"""
+                    import asyncio, contextlib, os, runpy, signal, sys, threading, peerq
+                    jobs = peerq.open("data").queue("jobs")
+                    if not os.path.exists("key"):
+                        peerq.create_key("key")
+                    sys.argv = ["peerq", "work", "data", "jobs", "builtins:print"]
+                    threading.Timer(1, signal.raise_signal, [signal.SIGINT]).start()
+                    with contextlib.suppress(KeyboardInterrupt, SystemExit):
+                        {wait}
+                    print("ended")
+                """).finish()
+                self.assertTrue(output.endswith("ended\n"), output)
+
     def test_ctrl_c_ends_a_close_that_waits_for_a_stopped_host(self):
         host = self.python("import peerq; service = peerq.open('data'); print('open'); input()")
         host.wait_for("open")

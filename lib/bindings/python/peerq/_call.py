@@ -21,11 +21,21 @@ from ._turns import turns_of
 from ._typing import Any, Generic, P, T
 
 _QUICK_WAIT_MS = 20
+_SIGNAL_CHECK_SECONDS = 1.0
 
 
 def quick_wait_ms() -> int:
     """How long a call may wait inside C. gevent and eventlet patch `poll`, and must not be blocked at all."""
     return _QUICK_WAIT_MS if type(getattr(select, "poll", None)) is BuiltinFunctionType else 0
+
+
+def signal_check_seconds() -> float | None:
+    """How long the calling thread may sleep at a time. There is a limit only for the main thread.
+
+    A signal does not wake that thread if it comes just before the system call, or goes to another thread.
+    Python then runs its handler only when the wait has ended.
+    """
+    return _SIGNAL_CHECK_SECONDS if threading.get_ident() == threading.main_thread().ident else None
 
 
 def has_gevent_threads() -> bool:
@@ -43,13 +53,21 @@ def start_daemon(name: str, target: Callable[[], object]) -> threading.Thread | 
     return thread
 
 
-def wait_until_readable(*descriptors: int, seconds: float | None = None) -> bool:
+def _is_readable_within(descriptors: tuple[int, ...], seconds: float | None) -> bool:
     if not hasattr(select, "poll"):  # eventlet removes it, and makes `select` cooperative.
         return bool(select.select(descriptors, [], [], seconds)[0])
     poller = select.poll()
     for descriptor in descriptors:
         poller.register(descriptor, select.POLLIN)
     return bool(poller.poll(None if seconds is None else seconds * 1_000))
+
+
+def wait_until_readable(*descriptors: int, seconds: float | None = None) -> bool:
+    if seconds is not None:
+        return _is_readable_within(descriptors, seconds)
+    while not _is_readable_within(descriptors, signal_check_seconds()):
+        pass
+    return True
 
 
 class Call(Generic[T]):
@@ -243,7 +261,8 @@ def interruptibly(function: Callable[..., T], *arguments: object) -> T:
     if (start_thread := _native_thread_starter()) is not None:
         _run_outside_hub(start_thread, run)
     elif threading.current_thread() is main_thread and (thread := start_daemon("peerq call", run)):
-        thread.join()
+        while thread.is_alive():
+            thread.join(_SIGNAL_CHECK_SECONDS)
     else:
         return function(*arguments)
     if errors:

@@ -18,8 +18,9 @@ import threading
 import time
 from collections import OrderedDict
 from multiprocessing.connection import Connection
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 
+from .._call import signal_check_seconds
 from .._errors import Error, QueueNotFound, is_temporary
 from .._message import UNSTARTED, Message
 from .._native import library, record_items
@@ -280,7 +281,7 @@ class Supervisor:
             for _ in range(processes):
                 threading.Thread(target=self._keep_child_running, name="peerq keeper", daemon=True).start()
             while processes:
-                if self._events.get() == "ended":
+                if self._next_event() == "ended":
                     processes -= 1
                     self._stop()
                 elif next(signals) == 0:
@@ -292,6 +293,11 @@ class Supervisor:
                         worker.hurry()
         if self._errors:
             raise self._errors[0]
+
+    def _next_event(self) -> str:
+        while True:
+            with contextlib.suppress(Empty):
+                return self._events.get(timeout=signal_check_seconds())
 
     def _stop(self) -> None:
         self._stopping.set()

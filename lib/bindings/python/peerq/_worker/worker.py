@@ -18,7 +18,7 @@ import time
 from collections.abc import Iterator
 from queue import Empty, SimpleQueue
 
-from .._call import Call, quick_wait_ms
+from .._call import Call, quick_wait_ms, signal_check_seconds
 from .._consumer import Consumer
 from .._errors import Closed, Error, InvalidArgument, MessageNotFound
 from .._management import QueueManagement
@@ -258,7 +258,7 @@ class Worker(abc.ABC):
         return patience_end
 
     def _review(self) -> float | None:
-        """Acts on the deadlines that have passed, and returns the seconds until the next one."""
+        """Acts on the deadlines that have passed, and returns the seconds until the next review."""
         self._next_job_must_wake = True
         if self._is_stopping() and not self._has_returned_window:  # It must not wait for the running jobs.
             self._has_returned_window = True
@@ -270,6 +270,8 @@ class Worker(abc.ABC):
             self._next_job_must_wake = False
         times = [self._review_job(job, now) for job in self._running.copy().values()]
         waits = [each - now for each in (*times, newest, self._grace_end) if now < each < math.inf]
+        if (signal_check := signal_check_seconds()) is not None:
+            waits.append(signal_check)
         return min(*waits, threading.TIMEOUT_MAX) if waits else None
 
     def _has_ended(self) -> bool:
