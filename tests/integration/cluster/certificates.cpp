@@ -10,7 +10,7 @@
 #include <string>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/forwarding.hpp"
+#include "support/net/forwarding.hpp"
 
 namespace peerq::test {
 namespace {

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/forwarding.hpp"
 #include "peerq/port/transport.hpp"
+#include "support/net/forwarding.hpp"
 
 namespace peerq::test {
 namespace {

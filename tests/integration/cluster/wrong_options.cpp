@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/forwarding.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "support/eventually.hpp"
+#include "support/net/forwarding.hpp"
 
 namespace peerq::test {
 namespace {

@@ -8,11 +8,11 @@
 #include <set>
 
 #include "integration/faults/sender.hpp"
-#include "integration/support/forwarding.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "support/net/client_stream.hpp"
+#include "support/net/forwarding.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/raw_socket.hpp"
 
