@@ -162,14 +162,18 @@ class Signals(Case):
                      " forming_timeout='10m')"):
             with self.subTest(wait):
                 output = self.python(f"""
-                    import asyncio, contextlib, os, runpy, signal, sys, threading, peerq
+                    import asyncio, os, runpy, signal, sys, threading, peerq
                     jobs = peerq.open("data").queue("jobs")
                     if not os.path.exists("key"):
                         peerq.create_key("key")
                     sys.argv = ["peerq", "work", "data", "jobs", "builtins:print"]
                     threading.Timer(1, signal.raise_signal, [signal.SIGINT]).start()
-                    with contextlib.suppress(KeyboardInterrupt, SystemExit):
+                    try:
                         {wait}
+                    except KeyboardInterrupt:
+                        pass
+                    except SystemExit as stop:
+                        assert stop.code in (None, 0, 128 + signal.SIGINT), stop
                     print("ended")
                 """).finish()
                 self.assertTrue(output.endswith("ended\n"), output)
