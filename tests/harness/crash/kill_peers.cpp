@@ -4,7 +4,6 @@
 #include <signal.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <map>
 #include <sstream>
 #include <thread>
@@ -13,6 +12,7 @@
 
 #include "harness/crash/kill_run.hpp"
 #include "harness/crash/order_queues.hpp"
+#include "harness/crash/repeated_calls.hpp"
 #include "harness/history/checkers.hpp"
 #include "harness/history/history.hpp"
 #include "harness/history/linearizable.hpp"
@@ -32,7 +32,7 @@ using history::History;
 class KillPeersRun : AnyKillRun {
  public:
   KillPeersRun(const KillOptions& options, std::size_t peers)
-      : AnyKillRun(options), random_(options.seed), processes_(peers) {
+      : AnyKillRun(options), random_(options.seed), processes_(peers), process_numbers_(peers) {
     test::LocalPeers::choose(directory_.path(), {.peers = peers});
   }
   ~KillPeersRun() { kill_all(); }
@@ -41,8 +41,10 @@ class KillPeersRun : AnyKillRun {
 
   KillResult run() {
     for (std::size_t peer = 0; peer < processes_.size(); ++peer) start_peer(peer, true);
+    // Kills during bootstrap are tested elsewhere.
     if (await_all_at_work()) {
       while (result_.cycles < options_->cycles && live_and_die()) count_cycle();
+      if (result_.violations == 0) await_all_at_work();
       kill_all();
       heal();
     }
@@ -59,7 +61,10 @@ class KillPeersRun : AnyKillRun {
                    {"works", works ? "1" : "0"}}},
                  {.output = inside("log")});
   }
-  void start_peer(std::size_t peer, bool works) { processes_[peer] = start_task("kill_peer", peer, works); }
+  void start_peer(std::size_t peer, bool works) {
+    processes_[peer] = start_task("kill_peer", peer, works);
+    process_numbers_[peer] = last_process_;
+  }
 
   void kill_peer(std::size_t peer) {
     const pid_t process = std::exchange(processes_[peer], 0);
@@ -71,17 +76,17 @@ class KillPeersRun : AnyKillRun {
     for (std::size_t peer = 0; peer < processes_.size(); ++peer) kill_peer(peer);
   }
 
-  std::vector<std::uint64_t> recoveries() const { return numbers_in(inside("recoveries")); }
-
-  /// Waits for the cluster to form. Kills during bootstrap are tested elsewhere.
+  /// Waits until the current process of each peer has had a send acknowledged. Returns false after a
+  /// violation.
   bool await_all_at_work() {
-    const auto has_formed_or_failed = [this] {
-      founding_ = recoveries().size();
-      return founding_ == processes_.size() || !all_run();
+    const auto all_work = [this] {
+      const std::vector<std::uint64_t> at_work = numbers_in(inside("at_work"));
+      return std::ranges::all_of(process_numbers_,
+                                 [&](auto one) { return std::ranges::count(at_work, one) != 0; });
     };
-    if (!test::eventually(has_formed_or_failed, 2min, 20ms))
-      violation("the peers did not form a cluster: " + last_words());
-    return founding_ == processes_.size();
+    if (!test::eventually([&] { return all_work() || !all_run(); }, 2min, 20ms))
+      violation("not every peer can send: " + last_words());
+    return result_.violations == 0;
   }
 
   bool all_run() {
@@ -163,51 +168,12 @@ class KillPeersRun : AnyKillRun {
            std::ranges::all_of(last, [&](const auto& one) { return one.second == applied; });
   }
 
-  /// When each process may have learnt of a leader change: at the change, or, if it was held up meanwhile,
-  /// when its calls of that time ended.
-  std::map<std::uint32_t, std::vector<std::int64_t>> leader_changes(const History& history) const {
-    const std::vector<std::uint64_t> numbers = numbers_in(inside("takeovers"));
-    const std::vector<std::int64_t> takeovers_us(numbers.begin(), numbers.end());
-    std::map<std::uint32_t, std::vector<std::int64_t>> changes;
-    for (const auto& o : history.operations) {
-      auto& seen = changes.try_emplace(o.process, takeovers_us).first->second;
-      const auto is_during = [&o](std::int64_t at) { return o.start_us <= at && at <= *o.end_us; };
-      if (o.end_us && std::ranges::any_of(takeovers_us, is_during)) seen.push_back(*o.end_us);
-    }
-    return changes;
-  }
-
-  /// During a failover a call may execute twice, and the caller only sees the second result. Adds the
-  /// possible first execution of calls that were slow or began close to a leader change.
-  void add_first_times(History& history) const {
-    constexpr std::int64_t took_over_us = 100'000;
-    const auto changes = leader_changes(history);
-    const auto may_be_twice = [&](const history::Operation& o) {
-      const auto is_close = [&o](std::int64_t at) { return std::abs(at - o.start_us) <= took_over_us; };
-      return *o.end_us - o.start_us >= took_over_us || std::ranges::any_of(changes.at(o.process), is_close);
-    };
-    std::vector<history::Operation> first_times;
-    for (const auto& o : history.operations) {
-      const bool receives = o.kind == history::Kind::receive;
-      const bool came_late = o.already_gone || o.already_returned ||
-                             (o.kind == history::Kind::release && o.outcome == history::Outcome::fail);
-      if (!o.end_us || !(receives || came_late) || !may_be_twice(o)) continue;
-      history::Operation first = o;
-      first.end_us.reset();
-      first.outcome = history::Outcome::info;
-      first.already_gone = false;
-      if (receives) first.message.clear();
-      first_times.push_back(std::move(first));
-    }
-    history.operations.insert(history.operations.end(), first_times.begin(), first_times.end());
-  }
-
   void check_history() {
     std::vector<std::string> files;
     for (std::size_t peer = 0; peer < processes_.size(); ++peer)
       files.push_back(fmt::format("{}/history{}", directory_.path(), peer));
     History history = history::read_files(files);
-    add_first_times(history);
+    add_first_attempts(history, numbers_in(inside("interruptions")));
     const history::Rules rules = order_rules();
     count_records(history);
     result_.duplicates = history::count_duplicates(history);
@@ -231,19 +197,19 @@ class KillPeersRun : AnyKillRun {
       violation(fmt::format("only {} sends were acknowledged", result_.records));
   }
 
-  /// Covers the recoveries that finished before the next kill.
+  /// Covers the recoveries that finished before the next kill. The initial starts do not count.
   void check_recoveries() {
-    std::vector<std::uint64_t> all = recoveries();
-    all.erase(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(std::min(founding_, all.size())));
+    std::vector<std::uint64_t> all = numbers_in(inside("recoveries"));
+    all.erase(all.begin(), all.begin() + std::ssize(processes_));
     take_recoveries(std::move(all));
   }
 
   test::Random random_;
   /// 0 = not running.
   std::vector<pid_t> processes_;
+  /// The number by which histories know each peer's latest process.
+  std::vector<std::uint64_t> process_numbers_;
   std::uint32_t last_process_ = 0;
-  /// The number of initial starts, which do not count as recoveries.
-  std::size_t founding_ = 0;
 };
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include "harness/crash/kill_peers.hpp"
 #include "harness/crash/order_queues.hpp"
 #include "harness/crash/recorded_calls.hpp"
+#include "harness/crash/repeated_calls.hpp"
 #include "harness/history/recorder.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/random.hpp"
@@ -26,23 +27,9 @@ using namespace std::chrono_literals;
 
 constexpr Milliseconds peers_visibility = 500ms;
 
-/// Records when this peer becomes leader, on the clock that histories use.
-class TakeoverNotes final : public Observer {
- public:
-  explicit TakeoverNotes(const std::string& directory) : file_(directory + "/takeovers") {}
-
-  void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
-    if (event == NodeEvent::leading)
-      std::ofstream(file_, std::ios::app) << fmt::format("{}\n", history::monotonic_us());
-  }
-
- private:
-  const std::string file_;
-};
-
-Node open_noting_takeovers(const std::string& directory, std::size_t peer) {
+Node open_noting_interruptions(const std::string& directory, std::size_t peer) {
   NodeOptions options = test::LocalPeers(directory).options(peer);
-  options.observer = std::make_shared<TakeoverNotes>(directory);
+  note_interruptions(options, directory + "/interruptions");
   return Node::open(options).value();
 }
 
@@ -54,7 +41,7 @@ class PeerLife {
         peer_(task.number("peer")),
         process_(static_cast<std::uint32_t>(task.number("process"))),
         seed_(task.number("seed")),
-        node_(open_noting_takeovers(directory_, peer_)),
+        node_(open_noting_interruptions(directory_, peer_)),
         recorder_(fmt::format("{}/history{}", directory_, peer_), process_) {}
 
   /// Runs the workload until the process is killed.
@@ -130,6 +117,7 @@ class PeerLife {
     const auto took = std::chrono::steady_clock::now() - begin_;
     std::ofstream(directory_ + "/recoveries", std::ios::app)
         << fmt::format("{}\n", std::chrono::ceil<std::chrono::milliseconds>(took).count());
+    std::ofstream(directory_ + "/at_work", std::ios::app) << fmt::format("{}\n", process_);
   }
 
   void produce(test::Random& random) {

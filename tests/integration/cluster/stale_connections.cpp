@@ -38,6 +38,9 @@ class StallingTransport final : public ForwardingTransport {
     void on_frame(SharedBytes frame) override {
       if (*stalls_ == stalls_at_dial_) ForwardingHandler::on_frame(std::move(frame));
     }
+    void on_partial_frame() override {
+      if (*stalls_ == stalls_at_dial_) ForwardingHandler::on_partial_frame();
+    }
 
    private:
     const StallCount stalls_;

@@ -25,6 +25,9 @@ class ForwardingTransport : public port::Transport {
     return real_->dial(address, options, std::move(handler));
   }
 
+ protected:
+  port::Transport& real() const noexcept { return *real_; }
+
  private:
   const std::shared_ptr<port::Transport> real_;
 };
@@ -37,6 +40,9 @@ class ForwardingHandler : public port::ConnectionHandler {
   void on_frame(SharedBytes frame) override { real_->on_frame(std::move(frame)); }
   void on_writable() override { real_->on_writable(); }
   void on_end(const Error& why) override { real_->on_end(why); }
+  void on_partial_frame() override { real_->on_partial_frame(); }
+  void on_burst_begin() override { real_->on_burst_begin(); }
+  void on_burst_end() override { real_->on_burst_end(); }
 
  private:
   const std::shared_ptr<port::ConnectionHandler> real_;
