@@ -350,9 +350,10 @@ void ConsumerPipeline::call_executor() {
   try {
     const port::SignalMask mask(creator_mask_);
     const UserCode scope(with_.key, UserCode::Kind::executor);
-    // The task counts once in `scheduled_`, even if the executor runs it again.
-    with_.options.executor([self = shared_from_this()]() mutable {
-      const auto pipeline = std::exchange(self, nullptr);
+    // The task counts once in `scheduled_`, even if the executor runs it again. It must not own the pipeline,
+    // which may own the executor, and a stopped executor keeps its queued tasks.
+    with_.options.executor([weak = weak_from_this()]() mutable {
+      const auto pipeline = std::exchange(weak, {}).lock();
       if (pipeline == nullptr) return;
       pipeline->loop_.note_task();
       pipeline->run_next();

@@ -9,11 +9,14 @@
 #include <boost/asio/use_future.hpp>
 #include <catch2/catch_test_macros.hpp>
 #include <future>
+#include <latch>
+#include <memory>
 #include <optional>
 #include <set>
 #include <thread>
 
 #include "integration/support/opened.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
@@ -187,6 +190,34 @@ TEST_CASE("a consumer of coroutines with invalid options says so and can be stop
                     [](const Delivery&) { return suspend_for(1ms); });
   CHECK(consumer.status().error() == errc::invalid_argument);
   CHECK(async_stop(consumer, wait_limit, asio::use_future).get());
+}
+
+TEST_CASE("a consumer that stops while the start of a coroutine is queued frees its node", "[api][asio]") {
+  auto observer = std::make_shared<RecordedLog>();
+  const std::weak_ptr<Observer> held_by_node = observer;
+  {
+    Node node = Node::open_in_memory({.observer = std::move(observer)}).value();
+    const Queue queue = node.declare_queue("jobs").value();
+    std::promise<asio::any_io_executor> loop;
+    std::latch is_blocked(1);
+    std::latch may_go_on(1);
+    Consumer consumer(queue, [&](const Delivery&) -> asio::awaitable<void> {
+      loop.set_value(co_await asio::this_coro::executor);
+    });
+    queue.send("runs").value();
+    REQUIRE(queue.wait_until_empty());
+    asio::post(std::exchange(loop, {}).get_future().get(), [&] {
+      is_blocked.count_down();
+      may_go_on.wait();
+    });
+    is_blocked.wait();
+    queue.send("is queued").value();
+    CHECK(eventually([&] { return queue.statistics().value().in_flight == 1; }));
+    std::this_thread::sleep_for(100ms);  // Nothing shows when the start has been queued.
+    consumer.stop_async(1min, [](const Result<void>&) {});
+    may_go_on.count_down();
+  }
+  CHECK(eventually([&] { return held_by_node.expired(); }, 5s));
 }
 
 }  // namespace
