@@ -17,7 +17,7 @@ namespace peerq::crash {
 /// Sets the observer and the transports in `options`.
 void note_interruptions(NodeOptions& options, const std::string& file);
 
-/// Adds a first attempt of unknown outcome for each call that was under way during an interruption, if that
+/// Adds a first attempt of unknown outcome for each call that was in flight during an interruption, if that
 /// attempt could explain its result.
 void add_first_attempts(history::History& history, std::span<const std::uint64_t> interruptions_us);
 
