@@ -407,8 +407,9 @@ bool Client::submit_direct(node::RequestPointer& request) {
 }
 
 /// Starts direct calls if this process is the host. It is called at a login, when no call is on a connection.
-/// Returns false if the login comes too early, because an earlier node of this process still has calls.
+/// Returns false if the login comes too early, because a node of this process is still closing.
 bool Client::find_own_node(node::Done& done) {
+  if (connections_.connector().link().id == closed_link_) return false;
   HostedNode hosted = config_.directory->hosted_node();
   if (hosted.service == nullptr) return true;
   if (own_node_ == nullptr) own_node_ = OwnNode::make(shared_from_this(), hosted);
@@ -433,6 +434,10 @@ bool Client::end_direct_calls() {
   std::shared_ptr<OwnNode> unused;
   const std::lock_guard lock(mutex_);
   dispatcher_.end_direct();
+  // The node's server ends its connections, but the client may notice that only later. A call that it sent
+  // there would count as unanswered, and fail if it cannot be repeated.
+  const Connector& connector = connections_.connector();
+  if (connector.link().id == own_link_ || !connector.is_ready()) closed_link_ = connector.link().id;
   unused = take_unused_node();
   return memory_senders_ != 0 || dispatcher_.calls().any_of(may_fill_memory_queue);
 }
@@ -445,9 +450,6 @@ void Client::on_direct_end(node::Done& finished, const OwnNode& own) {
     for (node::RequestPointer& request : finished) {
       if (request->direct_caller != &own) continue;
       request->direct_caller = nullptr;
-      // The node's server has closed first, but the client may not have noticed yet. A call that it sent
-      // there would count as unanswered, and fail if it cannot be repeated.
-      if (request->error == errc::closed && !dispatcher_.is_direct()) closed_link_ = own_link_;
       PendingCall* const call = dispatcher_.find(std::exchange(request, nullptr)->sent_number);
       PEERQ_ASSERT(call != nullptr);
       dispatcher_.on_direct_end(*call, is_closed(), effects.done);

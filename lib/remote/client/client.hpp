@@ -183,7 +183,7 @@ class Client final : public node::Service, public DialListener, public std::enab
   ConnectionManager connections_;
   /// The node in this process. It is set while calls go directly to it, and while it still has some.
   std::shared_ptr<OwnNode> own_node_;
-  /// The id of the link to that node's server, and that of a link whose node is known to have closed.
+  /// The id of the link to that node's server, and that of a link that the server is about to end.
   std::uint64_t own_link_ = 0;
   std::uint64_t closed_link_ = 0;
   /// The id of the link that is delivering a burst, which is a group of answers that arrived together. It is

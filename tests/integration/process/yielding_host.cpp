@@ -142,6 +142,26 @@ TEST_CASE("yielding host: a handover loses no acknowledged send of the host to a
   CHECK(script.close());
 }
 
+// A deleting receive is never repeated, so it would fail if it went out on the connection that is closing.
+TEST_CASE("yielding host: calls that the host begins during a handover wait for the next host (S88)",
+          "[process]") {
+  const bool sends = GENERATE(false, true);
+  CAPTURE(sends);
+  for (int handover = 0; handover < 10; ++handover) {
+    const Scene scene;
+    Client script = open_as_script(scene);
+    const Queue cache = script.declare_queue("cache", {.durability = Durability::memory}).value();
+    auto application = std::async(std::launch::async, [&] { return scene.open(); });
+    while (application.wait_for(0s) != std::future_status::ready) {
+      // A send between the host's two checks makes it resume after it has disconnected its clients.
+      if (sends) REQUIRE(cache.send("kept"));
+      REQUIRE(cache.receive_and_delete().value().size() == (sends ? 1 : 0));
+    }
+    CHECK(application.get().close());
+    CHECK(script.close());
+  }
+}
+
 TEST_CASE("yielding host: a stopped application delays scripts once, and takes over later (S88)",
           "[process]") {
   HostedScene scene;
