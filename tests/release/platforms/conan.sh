@@ -9,6 +9,9 @@ conan=$work/env/bin/conan
 export CONAN_HOME="$work/build/home"
 "$conan" --version
 "$conan" profile detect
+# Conan rejects a compiler that is newer than its own list, unless this file adds the version.
+version=$(sed -n 's/^compiler.version=//p' "$CONAN_HOME/profiles/default")
+echo "compiler: {gcc: {version: ['$version']}}" >"$CONAN_HOME/settings_user.yml"
 "$conan" create "$source_dir" --no-remote -s build_type=Debug \
   -c "tools.cmake.cmaketoolchain:extra_variables={'CMAKE_CXX_FLAGS_DEBUG': '-O0'}" \
   -c "tools.build:jobs=$CMAKE_BUILD_PARALLEL_LEVEL" -c "tools.cmake.cmake_layout:test_folder=$work/build/test"
