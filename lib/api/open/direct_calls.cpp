@@ -14,32 +14,25 @@ void DirectCalls::set_client(std::weak_ptr<remote::Client> client) {
 void DirectCalls::allow(remote::HostedNode node) {
   const std::lock_guard lock(mutex_);
   node_ = std::move(node);
-  is_suspended_ = false;
 }
 
 bool DirectCalls::suspend() {
   std::unique_lock lock(mutex_);
-  is_suspended_ = true;
   const auto client = client_.lock();
   lock.unlock();
   return client != nullptr && client->end_direct_calls();
 }
 
-void DirectCalls::resume() {
-  const std::lock_guard lock(mutex_);
-  is_suspended_ = false;
-}
-
 void DirectCalls::end() {
+  std::unique_lock lock(mutex_);
+  const remote::HostedNode released = std::exchange(node_, {});
+  lock.unlock();
   suspend();
-  remote::HostedNode released;
-  const std::lock_guard lock(mutex_);
-  std::swap(released, node_);
 }
 
 remote::HostedNode DirectCalls::node() const {
   const std::lock_guard lock(mutex_);
-  return is_suspended_ ? remote::HostedNode() : node_;
+  return node_;
 }
 
 bool DirectCalls::is_completing_here() const {

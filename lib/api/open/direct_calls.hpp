@@ -18,11 +18,10 @@ class DirectCalls {
   void set_client(std::weak_ptr<remote::Client> client);
   /// The client uses `node` from its next login on.
   void allow(remote::HostedNode node);
-  /// The client passes no further call to the node until `resume` and another login. Returns whether a call
-  /// that the node still has may add messages to a `memory` queue.
+  /// The client holds its calls back until it has logged in on a new connection, so the node's server must
+  /// end the current one. Returns whether a call that the node still has may fill a `memory` queue.
   bool suspend();
-  void resume();
-  /// Like `suspend`, but also releases the node.
+  /// Releases the node, and suspends the calls.
   void end();
 
   /// Empty unless the client may use it.
@@ -35,7 +34,6 @@ class DirectCalls {
   mutable std::mutex mutex_;
   std::weak_ptr<remote::Client> client_;
   remote::HostedNode node_;
-  bool is_suspended_ = false;
 };
 
 }  // namespace peerq::detail

@@ -56,7 +56,6 @@ bool suspend_unless_contents_in_memory(Node& node, DirectCalls& own_calls) {
   server.suspend();
   const bool may_get_contents = own_calls.suspend();
   if (!may_get_contents && !has_contents_in_memory(node)) return true;
-  own_calls.resume();
   server.resume();
   return false;
 }

@@ -121,7 +121,7 @@ TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queu
     CHECK(cache.statistics().value().ready == 1);
   } else {
     CHECK(sent.error() == errc::outcome_unknown);  // the next host's memory shard does not know the session
-    CHECK(scene.host() != script.id());
+    wait_until("the application is the host", [&] { return scene.host() == application.id(); });
   }
   CHECK(sender.close());
 }
