@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <ctime>
@@ -23,6 +24,8 @@ namespace {
 constexpr std::uint32_t batch_size = 64;
 constexpr std::size_t backlog_batches = 31;  // about 2,000 messages
 constexpr std::uint64_t groups = 100'000;
+/// Under callgrind on a busy machine, a checkpoint can outlast the default limits.
+constexpr auto time_limit = std::chrono::minutes(5);
 
 using Batches = std::vector<std::vector<peerq::Message>>;
 
@@ -112,7 +115,9 @@ Batches make_batches(const Plan& plan, std::size_t count, std::mt19937_64& rando
 
 template <class Service>
 void run_rounds(const Plan& plan) {
-  Service service = Service::open({.data_dir = plan.directory, .allow_memory_queues = true}).value();
+  Service service =
+      Service::open({.data_dir = plan.directory, .call_timeout = time_limit, .allow_memory_queues = true})
+          .value();
   const peerq::QueueOptions options{.type = plan.type, .durability = plan.durability};
   for (int number = 0; number < plan.idle_queues; ++number) {
     service.create_queue("idle-" + std::to_string(number), options).value();
@@ -129,7 +134,7 @@ void run_rounds(const Plan& plan) {
     }
     counted_round(queue, body, plan.cycles, batches, plan.has_consumer);
   }
-  service.close().value();
+  service.close(time_limit).value();
 }
 
 }  // namespace
