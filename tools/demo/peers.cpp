@@ -3,12 +3,11 @@
 #include <chrono>
 #include <fstream>
 #include <map>
-#include <memory>
 #include <peerq/peerq.hpp>
-#include <peerq/transports/tcp.hpp>
 #include <thread>
 
 #include "jobs.hpp"
+#include "ports.hpp"
 #include "retry.hpp"
 #include "settings.hpp"
 
@@ -20,19 +19,6 @@ using namespace std::chrono_literals;
 
 constexpr const char* operator_name = "operator";
 constexpr auto connect_timeout = 30s;
-
-/// Returns unused loopback addresses. The kernel picks the ports and is unlikely to reuse them soon.
-std::vector<std::string> free_addresses(std::size_t count) {
-  const auto transport = peerq::make_tcp_transport();
-  std::vector<std::unique_ptr<peerq::port::Listener>> listeners;  // kept open, so that the ports differ
-  std::vector<std::string> out;
-  while (out.size() < count) {
-    listeners.push_back(
-        transport->listen("tcp://127.0.0.1:0", {}, [](const auto&) { return nullptr; }).value());
-    out.push_back(listeners.back()->address());
-  }
-  return out;
-}
 
 /// Every peer lists the initial members. A later peer is not among them, and so waits to be added.
 peerq::ClusterOptions cluster_options(const Workspace& workspace, std::size_t number) {
@@ -59,7 +45,7 @@ peerq::Queue declare_spread_queue(peerq::Node& node) {
 
 void prepare_peers(const Workspace& workspace) {
   std::ofstream file(workspace.peers());
-  for (const std::string& address : free_addresses(initial_peers + 1)) file << address << "\n";
+  for (std::size_t number = 1; number <= initial_peers + 1; ++number) file << reserve_address() << "\n";
   file.close();
   peerq::create_login_key(workspace.cluster_key()).value();
   peerq::create_login_key(workspace.key()).value();

@@ -51,25 +51,17 @@ std::string tcp_address(const Workspace& workspace) {
   return address;
 }
 
-/// A restarted server reuses the port that the kernel chose for the first one.
 void serve(const Workspace& workspace) {
   auto node = peerq::Node::open({.data_dir = workspace.queues()}).value();
   node.declare_queue(queue_name, queue_options()).value();
   add_consumer_user(node, workspace);
-  const std::string before = tcp_address(workspace);
-  const auto server =
-      peerq::Server::start(node, {workspace.shm_address(), before.empty() ? "tcp://127.0.0.1:0" : before})
-          .value();
-  if (before.empty()) {
-    const auto unfinished = workspace.root / "address.new";
-    std::ofstream(unfinished) << server.addresses().at(1) << "\n";
-    rename(unfinished, workspace.tcp_address());
-  }
+  const auto server = peerq::Server::start(node, {workspace.shm_address(), tcp_address(workspace)}).value();
+  std::ofstream(workspace.server_started()).close();
   for (;;) ::pause();  // until it is killed
 }
 
 void wait_for_server(const Workspace& workspace) {
-  while (!exists(workspace.tcp_address())) std::this_thread::sleep_for(5ms);
+  while (!exists(workspace.server_started())) std::this_thread::sleep_for(5ms);
 }
 
 void produce(const Workspace& workspace) {

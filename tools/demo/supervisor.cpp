@@ -2,11 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <fstream>
 #include <memory>
 #include <stdexcept>
 #include <string>
 
 #include "monitor.hpp"
+#include "ports.hpp"
 #include "process.hpp"
 #include "report.hpp"
 #include "roles.hpp"
@@ -19,8 +21,12 @@ namespace {
 class ProcessGroup {
  public:
   ProcessGroup(Scenario scenario, const Workspace& workspace) : workspace_(workspace) {
-    add(scenario == Scenario::embedded ? role_worker : role_server);
-    if (scenario == Scenario::embedded) return;
+    if (scenario == Scenario::embedded) {
+      add(role_worker);
+      return;
+    }
+    std::ofstream(workspace.tcp_address()) << reserve_address() << "\n";
+    add(role_server);
     add(role_producer);
     add(role_consumer);
   }

@@ -26,6 +26,8 @@ struct Workspace {
   std::string shm_address() const { return "shm://" + (root / "socket").string(); }
   std::filesystem::path tcp_address() const { return root / "address"; }
   std::filesystem::path key() const { return root / "consumer.key"; }
+  /// Server scenario: exists once the first server listens.
+  std::filesystem::path server_started() const { return root / "server_started"; }
   /// Cluster scenario: the peers' addresses, shared key and data directories, and the longest gap between
   /// acknowledgements in milliseconds.
   std::filesystem::path peers() const { return root / "peers"; }

@@ -1,23 +1,29 @@
 #include "support/net/local_peers.hpp"
 
-#include <fstream>
-#include <set>
-#include <stdexcept>
+#include <netinet/in.h>
+#include <sys/socket.h>
 
-#include "peerq/transports/tcp.hpp"
+#include <cerrno>
+#include <fstream>
+#include <stdexcept>
+#include <system_error>
+
 #include "peerq/users.hpp"
 
 namespace peerq::test {
 
+/// The socket stays open and never listens, so a server with SO_REUSEADDR can listen beside it.
 std::string free_port() {
-  static std::set<std::string> given;  // the system may choose one again, and two peers would have it
-  for (;;) {
-    const auto transport = make_tcp_transport();
-    const auto listener = transport->listen("tcp://127.0.0.1:0", {}, [](const auto&) { return nullptr; });
-    const std::string& address = listener.value()->address();
-    std::string port = address.substr(address.rfind(':') + 1);
-    if (given.insert(port).second) return port;
-  }
+  const int holder = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const int on = 1;
+  sockaddr_in name{
+      .sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
+  socklen_t size = sizeof name;
+  if (holder < 0 || ::setsockopt(holder, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+      ::bind(holder, reinterpret_cast<sockaddr*>(&name), size) != 0 ||
+      ::getsockname(holder, reinterpret_cast<sockaddr*>(&name), &size) != 0)
+    throw std::system_error(errno, std::generic_category(), "cannot reserve a port");
+  return std::to_string(ntohs(name.sin_port));
 }
 
 LocalPeers LocalPeers::choose(const std::string& directory, const Wanted& wanted) {

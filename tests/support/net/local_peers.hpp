@@ -32,7 +32,7 @@ class LocalPeers {
   std::vector<std::string> addresses_;
 };
 
-/// A TCP port of the loopback that nobody listens on, another one each time. **Thread** one.
+/// A TCP port of the loopback that the kernel gives to no other test while this process runs.
 std::string free_port();
 
 }  // namespace peerq::test
