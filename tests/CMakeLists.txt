@@ -66,7 +66,7 @@ if(NOT PEERQ_SANITIZE AND NOT PEERQ_PLANTS)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PEERQ_SANITIZE
     AND NOT PEERQ_PLANTS)
-  if(CMAKE_CXX_FLAGS_RELEASE MATCHES "-O[23]") # the recorded counts are those of the release tree
+  if(CMAKE_CXX_FLAGS_RELEASE MATCHES "-O[23g]") # the trees that have recorded counts
     add_subdirectory(properties/cost)
   endif()
   add_subdirectory(project/house)

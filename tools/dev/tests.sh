@@ -2,8 +2,7 @@
 
 # The least number of random commands that ./run test --all gives the model.
 steps_min=1000000
-# The tests that count instructions and system calls. They measure what is shipped, so only the release tree
-# has them.
+# The tests that count the instructions and system calls of what is shipped. Only a filter runs them.
 cost_tests=release/tests/properties/cost
 with_rights=with_mounts
 
@@ -124,7 +123,6 @@ test_everything() {
   test_directory "$builds/test" -LE '^matrix$'
   (
     niceness=19
-    build release peerq_cost
     build dev peerq_soak
     [ -z "$simulations" ] || soak_simulations_when_idle
   ) >"$builds/test_soak.log" 2>&1 &
@@ -133,9 +131,6 @@ test_everything() {
   for sanitizer in $sanitizers; do build "$sanitizer"; done
   join_trees "$builds/test_sanitized" $sanitizers
   test_directory "$builds/test_sanitized" -LE '^matrix$'
-  build release peerq_cost
-  join_trees "$builds/test_cost" $cost_tests
-  test_directory "$builds/test_cost"
   wait "$soak_work" && soak_status=0 || soak_status=1
   cat "$builds/test_soak.log"
   if [ "$soak_status" -ne 0 ]; then

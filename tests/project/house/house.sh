@@ -441,7 +441,7 @@ test_ci() {
   echo 'with_mounts() { "$@"; }' >>tools/dev/tests.sh
   put tools/dev/check.sh ''
   program cmake 'exit 0'
-  for tree in dev asan tsan release/tests/properties/cost; do
+  for tree in dev asan tsan; do
     put build/$tree/CTestTestfile.cmake "add_test($tree echo \"model naive: steps 1000000 entries 1\")\n"
   done
   program tools/dev/soak_one.sh '[ "$2" != "$FAILING" ]'
@@ -513,8 +513,8 @@ test_tests() {
   expect 0 '^needs .*clients' ${test% --all} model
   expect 1 '^needs .*clients' ${test% --all} celery
 
-  # The costs are counted in the release tree, which is built only for them.
-  expect 1 '^runs --test-dir [^ ]*/test_cost ' $test
+  # The release tree is built only for a filter that selects its cost tests.
+  expect 0 '^run: building release' $test
   expect 1 '^run: building release \(peerq_cost\)' ${test% --all} cost:
   expect 0 '^run: building release' ${test% --all} model
 }
