@@ -133,7 +133,7 @@ class SimulatedLoad {
   /// the simulation.
   template <class Handler>
   auto checked(Handler handler) {
-    return [this, handler](auto result) {
+    return [this, handler = std::move(handler)](auto result) {
       if (failure_) return;
       try {
         handler(std::move(result).value());

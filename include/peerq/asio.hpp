@@ -479,8 +479,8 @@ void async_reject(const Queue&, Which, detail::PointerPair, Token&& = {}) = dele
 /// block, `blocking` (a thread_pool) for disk I/O. Both must run until the node is closed. The node fails
 /// with `node_failed` if it needs one whose context was destroyed. **Thread** any.
 template <class Quick, class Blocking>
-std::shared_ptr<HostExecutor> make_asio_executor(Quick quick, Blocking blocking) {
-  return std::make_shared<AsioExecutor<Quick, Blocking>>(std::move(quick), std::move(blocking));
+std::shared_ptr<HostExecutor> make_asio_executor(const Quick& quick, const Blocking& blocking) {
+  return std::make_shared<AsioExecutor<Quick, Blocking>>(quick, blocking);
 }
 
 }  // namespace peerq

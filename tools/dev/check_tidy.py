@@ -23,6 +23,9 @@ INCLUDE_ROOTS = ("", "include", "lib", "lib/adapters/wire", "lib/adapters/wire/c
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^>"]+)', re.MULTILINE)
 FINDING = re.compile(r"^.+:\d+:\d+: (?:error|warning): .*", re.MULTILINE)
 
+# In a diff of .clang-tidy: a comment, or a check that is switched off.
+HARMLESS_EDIT = re.compile(r"[+-] *#.*|\+ +-[\w-]+,")
+
 
 @dataclass
 class Unit:
@@ -95,15 +98,22 @@ def edited_since(commit: str) -> set[Path]:
     return {ROOT / name for name in names} | git_files("diff", "-z", "--name-only", "HEAD", "--")
 
 
+def may_be_stricter(commit: str) -> bool:
+    """Whether the configuration may find something in a file that passed with that of a commit."""
+    hunks = git("diff", "-U0", commit, "--", ".clang-tidy").partition("\n@@")[2]
+    edits = re.findall(r"^[+-].*", hunks, re.MULTILINE)
+    return not all(map(HARMLESS_EDIT.fullmatch, edits))
+
+
 def changed_since(commit: str) -> set[Path]:
-    """The files that differ from a commit. All count if it is unknown, or if the configuration differs."""
+    """The files that differ from a commit. All count if it is unknown, or if the checks may be stricter."""
     try:
         changed = git_files("diff", "-z", "--name-only", commit, "--") & edited_since(commit)
     except subprocess.CalledProcessError:
         print(f"check: {commit} is not in the history, so every source counts as changed", file=sys.stderr)
         return project_files()
     changed |= git_files("ls-files", "-zo", "--exclude-standard")
-    return project_files() if any(file.name == ".clang-tidy" for file in changed) else changed
+    return project_files() if may_be_stricter(commit) else changed
 
 
 def sources_covering(changed: set[Path], units: list[Unit]) -> set[Path]:

@@ -80,7 +80,7 @@ T need(Result<T> result) {
 /// The topics or users of all pages. `list` is such as `&QueueService::list_topics`.
 template <class Page, class Options>
 Page all_listed(QueueService& service, Result<Page> (QueueService::*list)(const Options&),
-                Options options = {}) {
+                const Options& options = {}) {
   Page all;
   need(detail::for_each_listed(service, list, options, [&all](const auto& item) { all.push_back(item); }));
   return all;

@@ -245,7 +245,7 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
 template <class Quick, class Blocking>
 class AsioExecutor final : public HostExecutor {
  public:
-  AsioExecutor(Quick quick, Blocking blocking)
+  AsioExecutor(const Quick& quick, const Blocking& blocking)
       : quick_(detail::values_of(quick), std::make_shared<Quick>(quick)),
         blocking_(detail::values_of(blocking), std::make_shared<Blocking>(blocking)) {}
 

@@ -18,6 +18,7 @@ namespace peerq::model {
 namespace {
 
 template <class T>
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the value is moved, if there is one
 T need(Result<T> result, const char* what) {
   if (!result) throw std::runtime_error(std::string(what) + ": " + result.error().text());
   if constexpr (!std::is_void_v<T>) return std::move(result).value();

@@ -98,7 +98,7 @@ TEST_CASE("a waiting asynchronous receive obeys its cancellation slot", "[api][a
   asio::cancellation_signal signal;
   errc code = errc::ok;
   async_receive(queue, {.wait = wait_limit},
-                asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, [&](auto result) {
+                asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, [&](const auto& result) {
                                                code = result ? errc::ok : result.error().code;
                                              })));
   asio::post(io, [&] { signal.emit(asio::cancellation_type::terminal); });
@@ -115,7 +115,7 @@ TEST_CASE("a receive with a cancellation slot obeys its stop token too", "[api][
   errc code = errc::ok;
   bool slot_is_free = false;
   async_receive(queue, {.wait = wait_limit, .stop = stop.get_token()},
-                asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, [&](auto result) {
+                asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, [&](const auto& result) {
                                                code = result ? errc::ok : result.error().code;
                                                slot_is_free = !signal.slot().has_handler();
                                              })));
@@ -165,7 +165,7 @@ TEST_CASE("a request obeys its cancellation slot (S57)", "[api][asio][ways]") {
   asio::cancellation_signal signal;
   errc code = errc::ok;
   async_request(queue, "question", {.timeout = 60s},
-                asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, [&](auto result) {
+                asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, [&](const auto& result) {
                                                code = result ? errc::ok : result.error().code;
                                              })));
   asio::post(io, [&] {

@@ -298,6 +298,14 @@ test_lint() {
     echo >>"${change%=*}"
     expect 1 "\\[${change#*=}]" linted --since HEAD
   done
+  # Only a comment or a check that is switched off cannot cause a finding in an older file.
+  for change in '$a # why=' '$a \\  -bugprone-a,=' '$a \\  bugprone-b,=xyz' '$a \\  - {key: a}=xyz' \
+    '/bugprone-a/d=xyz'; do
+    commit_all
+    rm -r cache
+    sed -i "${change%=*}" .clang-tidy
+    expect 1 "\\[${change#*=}]" linted --since HEAD
+  done
   rm -r cache
   expect 1 '\[xyz]' linted --since no_such_commit
 

@@ -34,7 +34,7 @@ void use_two_nodes(AllocationTrial& trial, const QueueOptions& options, std::sha
   if (FailingAllocations::has_failed()) return;
   if (auto node = trial.open(std::move(host))) {
     if (const auto queue = trial.value_of([&] { return node->open_queue("orders"); })) {
-      trial.await_answer([&](auto handler) { queue->receive_async({.max_messages = 10}, handler); });
+      trial.await_answer([&](const auto& handler) { queue->receive_async({.max_messages = 10}, handler); });
       trial.check_readiness(*node, *queue);
     }
   }
@@ -76,8 +76,8 @@ void use_waiting_calls(AllocationTrial& trial) {
   if (!other) return;
   const std::array both{WeightedQueue{*queue}, WeightedQueue{*other}};
   (void)trial.value_of([&] { return node->receive_from(both, {.wait = 2ms}); });
-  trial.await_answer([&](auto handler) { node->receive_from_async(both, {.wait = 2ms}, handler); });
-  trial.await_answer([&](auto handler) {
+  trial.await_answer([&](const auto& handler) { node->receive_from_async(both, {.wait = 2ms}, handler); });
+  trial.await_answer([&](const auto& handler) {
     other->request_async("question", {.timeout = 1h}, handler);
     trial.send(*queue);
     trial.check_readiness(*node, *queue);

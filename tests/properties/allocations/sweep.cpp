@@ -121,7 +121,7 @@ void AllocationTrial::send(const Queue& queue, std::size_t bytes) {
 
 void AllocationTrial::send_async(const Queue& queue, RunOn where) {
   const std::string body = next_body(10);
-  if (await_answer([&](auto handler) { queue.send_async(body, {}, handler, where); }))
+  if (await_answer([&](const auto& handler) { queue.send_async(body, {}, handler, where); }))
     fate_of(body) = Fate::stored;
 }
 

@@ -127,7 +127,7 @@ void add_send_options(std::vector<Feature>& features) {
   const auto priority = [](const JobPlan& job) {
     return static_cast<std::uint8_t>((job.item + job.wave) % 3);
   };
-  const auto always = [](auto value) { return [value](const JobPlan&) { return value; }; };
+  const auto always = [](auto value) { return [value = std::move(value)](const JobPlan&) { return value; }; };
   static const std::stop_source never_stopped;
   add_send_samples(features, SendSample{"delay", &SendOptions::delay, postponement},
                    SendSample{"deliver_at", &SendOptions::deliver_at, time},

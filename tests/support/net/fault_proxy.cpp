@@ -73,6 +73,7 @@ class FaultProxy::Pair : public std::enable_shared_from_this<Pair> {
     pass(answers_);
   }
 
+  // NOLINTBEGIN(bugprone-unused-return-value): Asio also returns the error that it stores
   void end() {
     SystemError ignored;
     client_.close(ignored);
@@ -85,6 +86,7 @@ class FaultProxy::Pair : public std::enable_shared_from_this<Pair> {
       socket->set_option(asio::socket_base::linger(true, 0), ignored);
     end();
   }
+  // NOLINTEND(bugprone-unused-return-value)
 
  private:
   struct Way {
@@ -147,7 +149,7 @@ class FaultProxy::Pair : public std::enable_shared_from_this<Pair> {
   /// One side has nothing more to say; the other may.
   void pass_end(Way& way) {
     SystemError ignored;
-    way.to.shutdown(Tcp::socket::shutdown_send, ignored);
+    way.to.shutdown(Tcp::socket::shutdown_send, ignored);  // NOLINT(bugprone-unused-return-value)
     if (requests_.is_over && answers_.is_over) end();
   }
 

@@ -82,7 +82,7 @@ class Script {
       default: break;
     }
     if (below(4) != 0) return Tick{};
-    const Configure configure{config(slot, ++version_), below(12) == 0};
+    Configure configure{config(slot, ++version_), below(12) == 0};
     if (configure.removed) queues_[slot] = QueueId{++newest_};  // an id is never used again
     return configure;
   }

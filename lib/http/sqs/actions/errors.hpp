@@ -22,6 +22,7 @@ inline SqsError invalid_parameter(std::string message) {
 
 /// Returns the value, or throws what `translate` makes of the error.
 template <class T>
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the value is moved, if there is one
 T need(Result<T> result, SqsError (*translate)(const Error&) = to_sqs_error) {
   if (!result) throw translate(result.error());
   return std::move(result).value();

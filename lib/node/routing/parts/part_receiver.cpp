@@ -225,7 +225,7 @@ std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) const {
   }
   for (const QueuePointer& queue : receive.queues) {
     for (std::size_t i = 0; i < queue->parts.size(); ++i) {
-      const Source source{queue, (queue->next + i) % queue->parts.size()};
+      Source source{queue, (queue->next + i) % queue->parts.size()};
       if (!source.part().may_have || std::ranges::count(receive.passed, source.id()) != 0) continue;
       if (router_.monitor().state_of(source.part().shard) != ShardState::available) continue;
       queue->next = source.number + (source.part().is_draining ? 0 : 1);
