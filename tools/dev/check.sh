@@ -49,8 +49,7 @@ if (build lint peerq_wire_generated $headers); then
   # Beside the compiler's cache: for all trees and clones, too.
   tidy_cache=${XDG_CACHE_HOME:-${HOME:-$builds}/.cache}/peerq/tidy
   # Older versions also run their checks on the system's headers, which takes most of their time.
-  tidy=$(command -v clang-tidy-22 || tool clang-tidy || echo clang-tidy)
-  $with_huge_pages "$python" tools/dev/check_tidy.py "$(tree_of lint)" "$tidy" "$tidy_cache" "$jobs" \
+  $with_huge_pages "$python" tools/dev/check_tidy.py "$(tree_of lint)" clang-tidy-22 "$tidy_cache" "$jobs" \
     ${since:+--since "$since"} >>"$findings" || echo "check_tidy.py failed (messages are above)" >>"$findings"
 else
   echo "a header does not compile (messages are above), so clang-tidy did not run" >>"$findings"

@@ -19,12 +19,13 @@ from pathlib import Path
 from typing import Iterable
 
 ROOT = Path.cwd()
+SUPPRESSIONS = Path(__file__).resolve().with_name("tidy_suppressions.txt")
 INCLUDE_ROOTS = ("", "include", "lib", "lib/adapters/wire", "lib/adapters/wire/compat", "tests", "benchmarks")
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^>"]+)', re.MULTILINE)
 FINDING = re.compile(r"^.+:\d+:\d+: (?:error|warning): .*", re.MULTILINE)
 
 # In a diff of .clang-tidy: a comment, or a check that is switched off.
-HARMLESS_EDIT = re.compile(r"[+-] *#.*|\+ +-[\w-]+,")
+HARMLESS_EDIT = re.compile(r"[+-]#.*|\+ +-[\w-]+,")
 
 
 @dataclass
@@ -100,8 +101,8 @@ def edited_since(commit: str) -> set[Path]:
 
 def may_be_stricter(commit: str) -> bool:
     """Whether the configuration may find something in a file that passed with that of a commit."""
-    hunks = git("diff", "-U0", commit, "--", ".clang-tidy").partition("\n@@")[2]
-    edits = re.findall(r"^[+-].*", hunks, re.MULTILINE)
+    diff = git("diff", "-U0", "--no-color", "--no-ext-diff", commit, "--", "*.clang-tidy")
+    edits = re.findall(r"^[+-].*", diff.partition("\n@@")[2], re.MULTILINE)
     return not all(map(HARMLESS_EDIT.fullmatch, edits))
 
 
@@ -167,7 +168,8 @@ def write_database(folder: Path, units: list[Unit]) -> None:
 def lint(tidy: str, database: Path, unit: Unit, stamp: Path) -> list[str]:
     if stamp.exists():
         return []
-    run = subprocess.run(["nice", tidy, "--quiet", "-p", str(database), str(unit.file)],
+    run = subprocess.run(["nice", tidy, "--quiet", "-p", str(database), str(unit.file),
+                          f"--extra-arg=--warning-suppression-mappings={SUPPRESSIONS}"],
                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
     findings = FINDING.findall(run.stdout)
     if findings:
@@ -191,6 +193,7 @@ def main() -> None:
     if not units:
         print(f"clang-tidy found no translation unit in {options.tree}")
     configuration = subprocess.check_output([options.tidy, "--version"]) + (ROOT / ".clang-tidy").read_bytes()
+    configuration += SUPPRESSIONS.read_bytes()
     # Read before clang-tidy starts, so that an edit during its run is not recorded as passed.
     stamps = {file: options.cache / key_of_file(file, configuration) for file in project_files()}
     if options.since:

@@ -43,7 +43,8 @@ package_in() {
     bookworm:libboost*-dev) echo "${2%-dev}1.83-dev/bookworm-backports" ;;
     bookworm:libraft-dev | bookworm:libcatch2-dev) echo "$2/bookworm-backports" ;;
     bookworm:python3-scikit-build-core) echo "$2/bookworm-backports" ;;
-    bookworm:clang-tidy | trixie:clang-tidy) echo clang-tidy-22 ;;
+    bookworm:clang-tidy-22) echo "$2" ;;
+    noble:clang-tidy-22) ;; # too old
     bookworm:libclang-rt-dev | noble:libclang-rt-dev) echo libclang-rt-16-dev ;;
     bookworm:clang* | bookworm:llvm | noble:clang* | noble:llvm) echo "$2-16" ;;
     noble:libcatch2-dev) echo catch2 ;;

@@ -2,7 +2,7 @@
 
 # The least number of random commands that ./run test --all gives the model.
 steps_min=1000000
-# The tests that count the instructions and system calls of what is shipped. Only a filter runs them.
+# The tests that count the instructions and system calls of what is shipped. --all leaves them out.
 cost_tests=release/tests/properties/cost
 with_rights=with_mounts
 

@@ -299,8 +299,9 @@ test_lint() {
     expect 1 "\\[${change#*=}]" linted --since HEAD
   done
   # Only a comment or a check that is switched off cannot cause a finding in an older file.
+  git config color.ui always
   for change in '$a # why=' '$a \\  -bugprone-a,=' '$a \\  bugprone-b,=xyz' '$a \\  - {key: a}=xyz' \
-    '/bugprone-a/d=xyz'; do
+    '$a \\  # part of a check=xyz' '/bugprone-a/d=xyz'; do
     commit_all
     rm -r cache
     sed -i "${change%=*}" .clang-tidy
