@@ -14,17 +14,17 @@ target_link_libraries(peerq_life_cycles PRIVATE peerq::core)
 # The release tree has the counts of what is shipped. New work also shows in the development tree, which
 # saves CI a build of the library.
 set(level release)
-set(prefix "cost")
+set(prefix "cost:")
 set(labels cost clients) # that group of packages has valgrind and strace
 if(CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og")
   set(level dev)
-  set(prefix "cost at -Og")
+  set(prefix "cost at -Og:")
   set(labels clients)
 endif()
 
 function(peerq_cost_test name script program)
-  add_test(NAME "${prefix}: ${name}" COMMAND "${programs}/${script}" $<TARGET_FILE:${program}> ${ARGN})
-  set_tests_properties("${prefix}: ${name}" PROPERTIES LABELS "${labels}" TIMEOUT 600 PROCESSORS 3)
+  add_test(NAME "${prefix} ${name}" COMMAND "${programs}/${script}" $<TARGET_FILE:${program}> ${ARGN})
+  set_tests_properties("${prefix} ${name}" PROPERTIES LABELS "${labels}" TIMEOUT 600 PROCESSORS 3)
 endfunction()
 
 # peerq_count_test(<name> <instructions in release> <instructions in dev> <allocations> <argument>...)
