@@ -42,6 +42,9 @@ peerq_count_test("a durable queue through Client::open" 105100 153800 48 client 
 peerq_count_test("a memory queue through Client::open" 25400 40100 6.1 client memory)
 peerq_count_test("a default consumer" 7950 12400 2.7 node sync --calls consumer)
 
+# This case allocates more in every round if its threads compete with other tests for the cores.
+set_tests_properties("${prefix} a durable queue through Client::open" PROPERTIES RUN_SERIAL TRUE)
+
 peerq_cost_test("the syncs of a default consumer" count_life_cycle.py peerq_life_cycles
   client sync --calls consumer --max-syncs 0.02)
 
