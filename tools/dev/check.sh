@@ -11,12 +11,11 @@ git -c safe.directory="$root" ls-files -co --exclude-standard |
   while IFS= read -r file; do [ ! -f "$file" ] || echo "$file"; done | sort -u >"$work/all"
 grep -E '\.(hpp|ipp|cpp|c)$' "$work/all" >"$work/sources"
 
-tool() { command -v "$1-16" || command -v "$1"; }
-
 progress() { [ ! -t 2 ] || echo "check: $*" >&2; }
 
 progress formatting
-xargs -P "$jobs" -n 16 "$(tool clang-format || echo clang-format)" --dry-run --Werror --ferror-limit=1 \
+format=$(command -v clang-format-16 || echo clang-format)
+xargs -P "$jobs" -n 16 "$format" --dry-run --Werror --ferror-limit=1 \
   <"$work/sources" >&2 || echo "clang-format failed; tools/dev/format.sh formats the sources" >>"$findings"
 
 progress Python

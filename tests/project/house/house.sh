@@ -298,7 +298,7 @@ test_lint() {
     echo >>"${change%=*}"
     expect 1 "\\[${change#*=}]" linted --since HEAD
   done
-  # Only a comment or a check that is switched off cannot cause a finding in an older file.
+  # An edit of the configuration selects all sources, unless it is a comment or switches a check off.
   git config color.ui always
   for change in '$a # why=' '$a \\  -bugprone-a,=' '$a \\  bugprone-b,=xyz' '$a \\  - {key: a}=xyz' \
     '$a \\  # part of a check=xyz' '/bugprone-a/d=xyz'; do

@@ -1,7 +1,7 @@
 # The instructions and allocations of a life cycle must stay below 110 % of the figures recorded here. These
 # apply to g++ 16 on Debian 12 for x86-64. Lower them when a change makes the path shorter. The cheapest of
-# nine rounds counts, so that the machine's load does not matter. Occasional work, such as a checkpoint, is
-# therefore left to the benchmarks.
+# nine rounds counts, so that a pause of the machine does not matter. Occasional work, such as a checkpoint,
+# is therefore left to the benchmarks.
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" OR BUILD_SHARED_LIBS)
   return()
 endif()
