@@ -84,7 +84,7 @@ class TlsContext {
       if (auto loaded = load(versions); !loaded) return std::move(loaded).error();
     } else if (versions == versions_) {
       reload_error_.clear();
-    } else if (std::chrono::steady_clock::now() >= next_reload_) {
+    } else if (versions != failed_versions_ || std::chrono::steady_clock::now() >= next_reload_) {
       reload(versions);
     }
     if (renewal_) renew_if_due();
@@ -134,7 +134,9 @@ class TlsContext {
   void reload(const Versions& versions) {
     const auto loaded = load(versions);
     if (loaded) return log(LogLevel::info, profile_.reloaded_text);
-    // The files may be in the middle of being replaced.
+    // The files may be in the middle of being replaced, so their next change is loaded at once. Unchanged
+    // files are tried again after a pause, because the cause may be a shortage of descriptors.
+    failed_versions_ = versions;
     next_reload_ = std::chrono::steady_clock::now() + std::chrono::seconds(1);
     if (reload_error_ == loaded.error().detail) return;
     reload_error_ = loaded.error().detail;
@@ -217,6 +219,8 @@ class TlsContext {
   Versions versions_;
   /// Why the last reload failed, so that each cause is logged once. Empty while the current files are in use.
   std::string reload_error_;
+  /// The versions that the last failed reload read, and when to try the same ones again.
+  Versions failed_versions_;
   std::chrono::steady_clock::time_point next_reload_{};
 };
 

@@ -12,7 +12,6 @@
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
-#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {
@@ -86,7 +85,7 @@ TEST_CASE("tls files: a client with a mismatched key is told so") {
   CHECK_THAT(client.error().detail, ContainsSubstring("does not match `certificate_file`"));
 }
 
-TEST_CASE("tls files: a failed reload keeps the old pair and is logged once") {
+TEST_CASE("tls files: a failed reload keeps the old pair until the files match, and is logged once") {
   const TlsFilesScene scene;
   const auto files = scene.authority.issue("server");
   const auto server = scene.serve(files).value();
@@ -102,7 +101,7 @@ TEST_CASE("tls files: a failed reload keeps the old pair and is logged once") {
                              files.key + ": does not match") == 1);
 
   std::filesystem::rename(renewed.certificate, files.certificate);
-  CHECK(eventually([&] { return scene.name_shown_by(server) == "renewed"; }));
+  CHECK(scene.name_shown_by(server) == "renewed");
   CHECK(scene.log->count(LogLevel::warning, "cannot reload") == 1);
   CHECK(scene.log->count(LogLevel::info, "reloaded the TLS files") == 1);
 }
