@@ -6,7 +6,7 @@ import numbers
 import os
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from ctypes import byref, c_int64, py_object, pythonapi
+from ctypes import byref, c_int64
 from datetime import datetime, timedelta
 
 from ._errors import InvalidArgument
@@ -34,9 +34,12 @@ if TYPE_CHECKING:
 else:
     Option = _PlainOption
 
-# From Python 3.13 on, a timedelta needs this module, which the exit may collect before it runs finalizers.
-# A call from one would then crash (CPython's gh-132413). This reference is never released.
-pythonapi.Py_IncRef(py_object(sys.modules.get("_datetime")))
+# At the exit, CPython 3.13 may collect the module _datetime before it runs finalizers, and then crashes if
+# a finalizer makes a timedelta (gh-132413). A reference that is never released keeps the module alive.
+if sys.implementation.name == "cpython":
+    from ctypes import py_object, pythonapi
+
+    pythonapi.Py_IncRef(py_object(sys.modules.get("_datetime")))
 
 # The values that each queue option takes, such as b"TIME|none".
 QUEUE_OPTION_FORMS = dict(record_items(create(library.peerq_queue_option_forms, library.peerq_record_free)))
