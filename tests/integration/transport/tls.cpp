@@ -347,7 +347,7 @@ TEST_CASE("new connections use certificates that were replaced, old ones live on
   std::filesystem::rename(renewed.certificate, scene.server.tls.certificate_file);
   CHECK(name_now() == "localhost");  // the key does not fit yet
   std::filesystem::rename(renewed.key, scene.server.tls.key_file);
-  CHECK(eventually([&] { return name_now() == "renewed"; }));
+  CHECK(name_now() == "renewed");
   REQUIRE(send_text(*old.connection, "still here"));
   CHECK(host.accepted(0).recorder->frame(0) == "still here");
 }
