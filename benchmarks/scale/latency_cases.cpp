@@ -134,7 +134,7 @@ Pauses pauses_after_kill(const Session& session, bool is_idle) {
   const ClusterStatus status = group.status();
   const auto leader = std::ranges::find_if(status.peers, &PeerStatus::serves);
   const auto victim = std::ranges::find_if(status.peers, [&](const PeerStatus& peer) {
-    return !peer.serves && std::ranges::count(status.shards, peer.id, &ShardSummary::leader) != 0;
+    return !peer.serves && std::ranges::contains(status.shards, peer.id, &ShardSummary::leader);
   });
   if (leader == status.peers.end() || victim == status.peers.end() || status.shards.size() != names.size())
     throw CannotMeasure("the shards are not distributed over the peers");

@@ -108,7 +108,7 @@ class LeaderStore final : public port::PinnedStore {
     const auto answer = call({.step = BackupStep::pause});
     if (!answer) return answer.error();
     if (answer->paused_at_ns != paused_at_ns_) return Error(errc::in_use, "its leader has changed");
-    if (std::ranges::count(answer->shards, shard) != 0) return {};
+    if (std::ranges::contains(answer->shards, shard)) return {};
     return Error(errc::in_use, fmt::format("shard {} was retired", shard.value));
   }
 

@@ -110,7 +110,7 @@ Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
     out.warning += " Messages are lost with " + detail::text_of(out.missing_shards) + ".";
   }
   // At a new address, this may be a copy of a cluster that still runs. It must not call that one's founders.
-  if (std::ranges::count(members->peers, address, &port::Server::address) == 0) {
+  if (!std::ranges::contains(members->peers, address, &port::Server::address)) {
     if (auto cleared = storage::write_origin_file(*directory_path, {}); !cleared) return cleared.error();
   }
   const auto cluster = start_new_cluster(*store, *shards, {self, address});

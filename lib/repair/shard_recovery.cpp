@@ -52,7 +52,7 @@ Result<engine::ReplicaPlace> choose_survivor(const port::ShardView& shard, const
     peers.push_back(replica.peer.value);
   }
   if (peers.empty()) {
-    const bool may_return = std::ranges::count(place.replicas, false, &engine::ReplicaPlace::is_lost) != 0;
+    const bool may_return = std::ranges::contains(place.replicas, false, &engine::ReplicaPlace::is_lost);
     const std::string advice = salvage_advice(shard);
     return Error(
         errc::invalid_argument,

@@ -62,7 +62,7 @@ Result<StoredShards> StoredShards::read_catalog(const std::string& directory) {
   out.last_replica_ = out.map_.last_replica;
   if (const auto members = replication::decode_configuration(as_bytes(catalog->configuration))) {
     for (const auto& [queue, home] : catalog->interval_homes) {
-      if (home != out.peer() && std::ranges::count(*members, home, &port::Server::id) != 0)
+      if (home != out.peer() && std::ranges::contains(*members, home, &port::Server::id))
         out.elsewhere_.push_back(queue + " (peer " + std::to_string(home.value) + ")");
     }
   }
@@ -131,7 +131,7 @@ std::vector<MissingShard> StoredShards::missing() const {
 std::vector<MissingShard> StoredShards::missing_from(const std::vector<port::ReplicaName>& names) const {
   std::vector<MissingShard> out;
   for (const Shard& shard : shards_) {
-    if (std::ranges::count(names, shard.id, &port::ReplicaName::shard) == 0)
+    if (!std::ranges::contains(names, shard.id, &port::ReplicaName::shard))
       out.push_back({shard.id.value, shard.queues});
   }
   return out;

@@ -93,7 +93,7 @@ peerq::ClusterStatus await_status(peerq::Client& client, const std::string& what
 }
 
 bool has_replica(const peerq::ShardSummary& shard, std::uint64_t peer) {
-  return std::ranges::count(shard.replicas, peer, &peerq::ReplicaSummary::peer) != 0;
+  return std::ranges::contains(shard.replicas, peer, &peerq::ReplicaSummary::peer);
 }
 
 bool stores_replicas(const peerq::ClusterStatus& status, std::uint64_t peer) {

@@ -80,7 +80,7 @@ Result<std::vector<std::string>> read_certificate_hosts(const std::vector<std::s
       if (item.empty()) continue;
       auto host = read_certificate_host(item);
       if (!host) return host.error();
-      if (std::ranges::count(hosts, *host) == 0) hosts.push_back(std::move(*host));
+      if (!std::ranges::contains(hosts, *host)) hosts.push_back(std::move(*host));
       if (hosts.size() <= limits::certificate_hosts_max) continue;
       return Error(errc::invalid_argument,
                    fmt::format("a certificate covers at most {} hosts; use a wildcard",

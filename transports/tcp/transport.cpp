@@ -230,7 +230,7 @@ class TcpTransport final : public port::Transport {
                          std::vector<std::string> records;
                          if (!found) return done({});
                          for (const auto& ip : *found) {
-                           if (std::ranges::count(records, ip.to_string()) == 0)
+                           if (!std::ranges::contains(records, ip.to_string()))
                              records.push_back(ip.to_string());
                          }
                          done(std::move(records));

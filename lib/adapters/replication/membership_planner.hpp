@@ -48,7 +48,7 @@ class MembershipPlanner {
     // A learner at a free address can be added even while another step has to wait.
     for (const Server& server : desired) {
       if (find_server(members, server.id) == nullptr &&
-          std::ranges::count(members, server.address, &Server::address) == 0)
+          !std::ranges::contains(members, server.address, &Server::address))
         return add(server, members);
     }
     bool awaits_voter = false;

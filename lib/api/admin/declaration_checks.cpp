@@ -19,7 +19,7 @@ namespace peerq::detail {
 namespace {
 
 void add_distinct_subject(std::string_view subject, Subjects& all) {
-  if (std::ranges::count(all, subject) == 0) all.emplace_back(subject);
+  if (!std::ranges::contains(all, subject)) all.emplace_back(subject);
 }
 
 /// The part before the first word that is one of the characters `wildcards`.
@@ -87,7 +87,7 @@ std::string subjects_warning(const GivenSubscription& given) {
     for (const std::string& prefix : prefixes) add_distinct_subject(prefix, intended);
   }
   if (doubtful.empty()) return {};
-  const bool needs_all = intended.empty() || std::ranges::count(intended, std::string()) != 0;
+  const bool needs_all = intended.empty() || std::ranges::contains(intended, std::string());
   const std::string advice = needs_all ? "give no subjects, and let the receiver select its messages"
                                        : "use " + subjects_to_type(given, intended);
   return fmt::format(
@@ -126,7 +126,7 @@ Result<void> check_deduplication(const QueueOptions& wanted, const QueueOptions*
 Result<void> check_no_wildcard_words(const Subjects& wanted, const Subjects* stored) {
   for (const std::string& subject : wanted) {
     const std::string_view prefix = before_wildcard_word(subject, "+#>");
-    if (prefix == subject || (stored != nullptr && std::ranges::count(*stored, subject) != 0)) continue;
+    if (prefix == subject || (stored != nullptr && std::ranges::contains(*stored, subject))) continue;
     const std::string advice =
         prefix.empty() ? "no subjects to get every message" : "the prefix " + engine::in_quotes(prefix);
     return Error(errc::invalid_argument,

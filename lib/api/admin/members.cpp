@@ -30,7 +30,7 @@ Result<std::string> member_address(QueueService& service, std::string_view typed
   if (plain == typed && secure == typed) return plain;
   const auto status = service.cluster_status();
   if (!status) return status.error();
-  if (std::ranges::count(status->peers, typed, &PeerStatus::address) != 0) return std::string(typed);
+  if (std::ranges::contains(status->peers, typed, &PeerStatus::address)) return std::string(typed);
   const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
   return std::ranges::any_of(status->peers, uses_tls) ? secure : plain;
 }

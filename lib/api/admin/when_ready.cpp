@@ -90,7 +90,7 @@ Result<Queue> repeat_on_conflict(const std::shared_ptr<NodeState>& state, std::s
   do {
     auto config = attempt();
     if (config) return handle_of(state, *config);
-    if (std::ranges::count(conflicts, config.error().code) == 0) return std::move(config).error();
+    if (!std::ranges::contains(conflicts, config.error().code)) return std::move(config).error();
   } while (clock.steady() < deadline);
   return Error(errc::timeout, "other callers kept changing " + std::string(subject));
 }

@@ -169,7 +169,7 @@ class BulkStep {
 
   bool belongs_to(const Pass& pass, const Letter& letter) const {
     if (pass.source) return *pass.source == letter.source_id;
-    return std::ranges::count(cursor_.deferred, letter.source_id, &Deferred::source) == 0;
+    return !std::ranges::contains(cursor_.deferred, letter.source_id, &Deferred::source);
   }
 
   /// Advances the pass up to the letters that are `left`. Orphans, whose source was deleted, count as failed
@@ -212,7 +212,7 @@ class BulkStep {
 
   void defer_first_source(std::vector<Letter>& letters) {
     const QueueId source = letters.front().source_id;
-    PEERQ_ASSERT(std::ranges::count(cursor_.deferred, source, &Deferred::source) == 0);
+    PEERQ_ASSERT(!std::ranges::contains(cursor_.deferred, source, &Deferred::source));
     const auto waiting =
         std::stable_partition(letters.begin(), letters.end(),
                               [source](const Letter& letter) { return letter.source_id != source; });

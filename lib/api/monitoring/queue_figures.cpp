@@ -133,7 +133,7 @@ class FiguresCollector {
         continue;
       }
       for (const ShardId shard : entry->missing) {
-        if (!statistics || std::ranges::count(statistics->missing_shards, shard.value) != 0)
+        if (!statistics || std::ranges::contains(statistics->missing_shards, shard.value))
           silent_.insert({shard, home_of(*entry->config)});
       }
       if (!statistics) continue;

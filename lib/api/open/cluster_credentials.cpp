@@ -122,7 +122,7 @@ Error detail::check_credentials_certificate(const ClusterOptions& options, port:
 }
 
 bool detail::has_credentials_certificate(const port::PeerIdentity& identity) {
-  return std::ranges::count(identity.certificate_uris, credentials_uri) != 0;
+  return std::ranges::contains(identity.certificate_uris, credentials_uri);
 }
 
 Result<ClientOptions> with_cluster_credentials(const std::string& path, ClientOptions options) {

@@ -143,7 +143,7 @@ Result<void> confirm_own_address(const PeerSetup& setup, const NodeDependencies&
 
 }  // namespace
 
-bool PeerSetup::is_listed() const { return std::ranges::count(options.peers, options.address) != 0; }
+bool PeerSetup::is_listed() const { return std::ranges::contains(options.peers, options.address); }
 
 remote::PeerRules PeerSetup::rules(ClusterId cluster, PeerId self) const {
   return {.cluster = cluster,
@@ -213,7 +213,7 @@ Result<port::BootstrapStatus> request_join(const PeerSetup& setup, const NodeDep
   auto others = options.peers;
   for (const std::string& caller : callers) {
     const bool can_dial = remote::transport_for(setup.transports, caller) != nullptr;
-    if (can_dial && std::ranges::count(others, caller) == 0) others.push_back(caller);
+    if (can_dial && !std::ranges::contains(others, caller)) others.push_back(caller);
   }
   std::erase(others, options.address);
   auto config = discovery_config(

@@ -151,7 +151,7 @@ Error check_auto_join(const ClusterOptions& options) {
             "cluster: `auto_join` needs a `cluster.key_file` or a `credentials_file`, "
             "which proves that an instance is a peer"};
   // An instance that does not list itself never forms a cluster.
-  if (std::ranges::count(options.peers, options.address) == 0) return {};
+  if (!std::ranges::contains(options.peers, options.address)) return {};
   if (options.peers.size() >= auto_join_peers_min || converts_with_credentials(options)) return {};
   return too_few_auto_join_peers(options);
 }
@@ -167,7 +167,7 @@ std::vector<std::string> service_addresses(const ClusterOptions& options) {
 /// Returns the index of a membership that has included this peer, or 0 if none is known. A new peer may have
 /// replicated only memberships from before its time. Any other was a member until the one that lacks it.
 LogIndex last_inclusion(const LogMembers& members, PeerId self, bool is_new) {
-  if (std::ranges::count(members.peers, self, &port::Server::id) != 0) return members.index;
+  if (std::ranges::contains(members.peers, self, &port::Server::id)) return members.index;
   if (is_new || members.is_empty || members.index == LogIndex()) return {};
   return LogIndex(members.index.value - 1);
 }

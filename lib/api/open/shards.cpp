@@ -109,7 +109,7 @@ Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& sto
                                                         const engine::ShardPlace& place, ReplicaId replica,
                                                         WallTime now) {
   const PeerId self = port::member_id(replica);
-  const bool is_founder = std::ranges::count(place.founders, replica, &engine::ReplicaPlace::id) != 0;
+  const bool is_founder = std::ranges::contains(place.founders, replica, &engine::ReplicaPlace::id);
   options.identity->peer = self;
   const port::Server joining{self, std::string(joining_address), port::ServerRole::standby};
   const auto servers = is_founder ? node::servers_of(place.founders) : std::vector<port::Server>(1, joining);

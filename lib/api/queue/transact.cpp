@@ -141,7 +141,7 @@ void wait_unless_stopping(NodeState& node, BuiltTransaction& made) {
   for (const Delivery& delivery : made.deliveries) {
     std::stop_token stop = Access::state(delivery)->queue->consumer_stop.get_token();
     if (stop.stop_requested()) return;
-    if (stop.stop_possible() && std::ranges::count(stops, stop) == 0) stops.push_back(std::move(stop));
+    if (stop.stop_possible() && !std::ranges::contains(stops, stop)) stops.push_back(std::move(stop));
   }
   made.request->waits_for_room = true;
   if (node.is_stranded()) return;  // another thread may have held a token's lock

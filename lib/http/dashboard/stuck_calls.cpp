@@ -96,7 +96,7 @@ bool may_have_retry_delays(const Queue& queue) {
 std::uint64_t end_retry_delay(const Queue& queue, const MessageId& id) {
   const std::uint64_t ended = queue.retry_now(std::span(&id, 1)).value();
   const auto explained = queue.explain(id);
-  if (!explained || std::ranges::count(explained->holds, HoldKind::group_delayed, &Hold::kind) == 0)
+  if (!explained || !std::ranges::contains(explained->holds, HoldKind::group_delayed, &Hold::kind))
     return ended;
   // Several messages of the group failed together. They are at its front.
   std::vector<MessageId> ids;

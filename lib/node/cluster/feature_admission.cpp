@@ -65,7 +65,7 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
     for (const engine::ReplicaPlace& replica : shard.replicas) {
       if (holders.size() < limits::peers_max && !holds_shards(members.desired(), replica.peer) &&
           !members.is_heard(replica.peer) &&
-          std::ranges::count(holders, replica.peer, &engine::ShardHolder::peer) == 0)
+          !std::ranges::contains(holders, replica.peer, &engine::ShardHolder::peer))
         holders.push_back({replica.peer, false});
     }
   }

@@ -104,7 +104,7 @@ bool LeaderPlacement::is_better_connected(PeerId peer, const port::StatusReport&
       is_short_of_room(*other.disk, catalog_.services.storage.report(context_.now)))
     return false;
   const auto is_gained = [&](const port::Server& member) {
-    return misses(member.id) && std::ranges::count(*unconnected, member.id) == 0;
+    return misses(member.id) && !std::ranges::contains(*unconnected, member.id);
   };
   return !has_fewer_links(peer, other) && std::ranges::any_of(view_.raft(data_shard).members, is_gained);
 }

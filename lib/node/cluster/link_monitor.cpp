@@ -43,7 +43,7 @@ void LinkMonitor::report(port::ClusterView& view) const {
 bool LinkMonitor::reaches_more(PeerId sender, const port::StatusReport& report) const {
   const auto* const theirs = unconnected_in(report, sender);
   return theirs != nullptr && std::ranges::any_of(unconnected_, [&](PeerId member) {
-           return member != sender && std::ranges::count(*theirs, member) == 0;
+           return member != sender && !std::ranges::contains(*theirs, member);
          });
 }
 
@@ -67,7 +67,7 @@ bool LinkMonitor::runs(PeerId peer, const port::ClusterView& view) const {
   const auto is_connected = [&](const port::PeerView& witness) {
     const auto* const unconnected = unconnected_of(witness);
     return unconnected != nullptr && witness.problem == port::PeerProblem::none &&
-           std::ranges::count(*unconnected, peer) == 0;
+           !std::ranges::contains(*unconnected, peer);
   };
   return row->reachability == port::Reachability::reachable || std::ranges::any_of(view.peers, is_connected);
 }

@@ -338,7 +338,7 @@ void MembershipReconciler::reconcile() {
     // This loop puts back into `desired` the leaving peers that are still needed. Never put back a peer whose
     // successor has the same address, because the successor can join only after the old peer has left.
     if (find_server(desired, server.id) != nullptr ||
-        std::ranges::count(desired, server.address, &port::Server::address) != 0)
+        std::ranges::contains(desired, server.address, &port::Server::address))
       continue;
     // Keep a leaving peer while its spread shards need it. Once removed, it could no longer connect to hand
     // over its replicas. It needs no vote for that, and with one it would cost the majority if it stopped

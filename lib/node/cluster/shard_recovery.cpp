@@ -44,7 +44,7 @@ std::vector<std::string> queues_on(const CatalogView& catalog, ShardId shard) {
   std::vector<std::string> names;
   catalog.queues.visit_keys([&](QueueId id) {
     const QueuePlace& queue = *catalog.queues.find(id);
-    if (queue.spread != nullptr && std::ranges::count(queue.spread->shards, shard) != 0)
+    if (queue.spread != nullptr && std::ranges::contains(queue.spread->shards, shard))
       names.push_back(queue.name);
   });
   std::ranges::sort(names);
@@ -76,7 +76,7 @@ Error admit_recovery(ShardRunner& catalog, const ClusterMembers& members, engine
   const auto survivors = engine::survivors_of(*shard, is_reachable);
   if (change.replica == ReplicaId()) {
     change.peer = choose_peer_for_empty_shard(catalog, members);
-  } else if (std::ranges::count(survivors, change.replica, &engine::ReplicaPlace::id) == 0) {
+  } else if (!std::ranges::contains(survivors, change.replica, &engine::ReplicaPlace::id)) {
     return {errc::invalid_argument, fmt::format("peer {} has no reachable replica of shard {}",
                                                 change.peer.value, change.shard.value)};
   }

@@ -221,7 +221,7 @@ std::vector<VoterCandidate> VoterPlanner::unneeded_standbys(const std::vector<en
     const auto traits = members_.traits_of(one.peer);
     return one.row.votes || !one.row.is_reserve || one.fitness < Fitness::replaceable || one.is_listed ||
            (traits && traits->lists_itself) || catalog.shards->names(one.peer) ||
-           std::ranges::count(members, one.row, &engine::MemberInfo::row) == 0;
+           !std::ranges::contains(members, one.row, &engine::MemberInfo::row);
   });
   if (standbys.empty()) return standbys;
   const std::set<PeerId> homes = homes_in(catalog);
@@ -255,7 +255,7 @@ std::vector<VoterCandidate> VoterPlanner::candidates() {
          .row = row,
          .fitness = row.peer == server.id ? fitness_of(server) : Fitness::unfit,
          .is_new = is_self ? context_.peer_record->is_new() : report == nullptr || report->status.is_new,
-         .is_listed = std::ranges::count(context_.listed_peers, server.address) != 0,
+         .is_listed = std::ranges::contains(context_.listed_peers, server.address),
          .lists_itself = lists_itself(server)});
   }
   return out;
@@ -264,7 +264,7 @@ std::vector<VoterCandidate> VoterPlanner::candidates() {
 VoteSituation VoterPlanner::situation_of(const std::vector<VoterCandidate>& members) const {
   const auto is_leaving_voter = [&](const port::Server& server) {
     return is_voter(server) && members_.is_reachable(server.id) &&
-           std::ranges::count(members, server.id, &VoterCandidate::peer) == 0;
+           !std::ranges::contains(members, server.id, &VoterCandidate::peer);
   };
   return {
       .members = members,

@@ -78,7 +78,7 @@ std::set<ReplicaId> stopped_replicas_in(const std::vector<port::ShardView>& shar
 void Balancer::poll() {
   const auto map = router_->catalog()->shards;
   const bool has_work = is_clustered_ ? !map->shards.empty()
-                                      : std::ranges::count(map->shards, 0U, &engine::ShardPlace::queues) != 0;
+                                      : std::ranges::contains(map->shards, 0U, &engine::ShardPlace::queues);
   if (!has_work) return forget();
   if (!std::exchange(is_active_, true))
     executor_->set_timer(this, router_->now() + round_pause,
@@ -214,9 +214,7 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
   // number of replicas from the number of peers, and would remove replicas if a peer were left out. A member
   // is missing from the status if the status is older than the catalog, or if the member replaces another
   // peer and has not joined yet.
-  const auto is_planned = [&peers](PeerId id) {
-    return std::ranges::count(peers, id, &PlannedPeer::id) != 0;
-  };
+  const auto is_planned = [&peers](PeerId id) { return std::ranges::contains(peers, id, &PlannedPeer::id); };
   for (const engine::MemberInfo& member : catalog.members) {
     const engine::MemberRow& row = member.row;
     const PeerId id = row.peer != PeerId() ? row.peer : row.replaces;
@@ -229,7 +227,7 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
 std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port::ShardView>& shards) {
   const SteadyTime now = router_->now();
   std::erase_if(history_, [&](const auto& one) {
-    return std::ranges::count(shards, one.first, &port::ShardView::id) == 0;
+    return !std::ranges::contains(shards, one.first, &port::ShardView::id);
   });
   double mean_load = 0;
   double mean_bytes = 0;

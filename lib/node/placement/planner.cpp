@@ -89,7 +89,7 @@ class Planner {
 
   bool may_change(const ShardPlace& shard) const {
     return reports_.contains(shard.id) &&
-           std::ranges::count(earlier_, shard.id, &engine::ChangeShards::shard) == 0;
+           !std::ranges::contains(earlier_, shard.id, &engine::ChangeShards::shard);
   }
 
   Step first_of(Step (Planner::*rule)(const ShardPlace&)) {

@@ -381,7 +381,7 @@ std::vector<std::string> ShardRoute::addresses() const {
   const bool awaits_leader =
       awaits_first_leader_ && own != nullptr && own->stage == engine::ReplicaStage::member && !own->is_lost;
   for (const engine::ReplicaPlace& replica : place_.replicas) {
-    const bool is_skipped = std::ranges::count(skipped_peers_, replica.peer) != 0;
+    const bool is_skipped = std::ranges::contains(skipped_peers_, replica.peer);
     const bool is_wanted =
         replica.peer != self_ && (awaits_leader ? replica.peer == place_.leader : !is_skipped);
     if (const auto server = is_wanted ? known_->find(replica.peer) : std::nullopt)

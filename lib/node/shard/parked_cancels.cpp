@@ -15,7 +15,7 @@ void blank_kicked_ids(const InFlightEntry& entry, QueueId queue, std::vector<Mes
     const auto* const kick = request != nullptr ? command_if<engine::Kick>(*request) : nullptr;
     if (kick == nullptr || kick->queue != queue) continue;
     const auto is_kicked = [kick](MessageId id) {
-      return kick->ids.empty() || std::ranges::count(kick->ids, id) != 0;
+      return kick->ids.empty() || std::ranges::contains(kick->ids, id);
     };
     std::ranges::replace_if(ids, is_kicked, MessageId());
   }

@@ -54,7 +54,7 @@ Error Placement::check_one_home(const Request& request) const {
 }
 
 bool Placement::is_member(PeerId peer) const {
-  return std::ranges::count(view_.raft(catalog_shard).members, peer, &port::Server::id) != 0;
+  return std::ranges::contains(view_.raft(catalog_shard).members, peer, &port::Server::id);
 }
 
 bool Placement::awaits_new_home(const QueuePlace& queue) const {

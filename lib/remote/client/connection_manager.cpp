@@ -104,7 +104,7 @@ std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::s
   // to resend the pending calls. This case is common: a forwarding peer often connects to the new leader
   // before it learns who has won the election. A former leader may also be elected again.
   const ClientLink& link = connector_.link();
-  const bool stays = link.id != 0 && std::ranges::count(addresses, link.address) != 0 &&
+  const bool stays = link.id != 0 && std::ranges::contains(addresses, link.address) &&
                      health_.works_both_ways(clock_.steady());
   if (!stays) {
     // Abandon the dials in progress. A network partition may just have ended, and a new dial is then faster

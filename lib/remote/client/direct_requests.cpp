@@ -82,7 +82,7 @@ void renew_for_node(PendingCall& call) {
 bool reports_node_failure(const node::Request& request) {
   if (request.error.code != errc::ok)
     return request.error == errc::node_failed && !node::asks<node::RunBackupStep>(request);
-  return std::ranges::count(request.reply.items, errc::node_failed, &engine::ItemReply::code) != 0;
+  return std::ranges::contains(request.reply.items, errc::node_failed, &engine::ItemReply::code);
 }
 
 /// After its deadline, the node may still have the request in a log entry.

@@ -556,7 +556,7 @@ class ClusterDiscovery {
     const port::Server* from = nullptr;
     for (std::size_t i = 0; i < results.size(); ++i) {
       if (!results[i] || !results[i]->identity) continue;
-      if (std::ranges::count(results[i]->members, wanted) != 0) return results[i];
+      if (std::ranges::contains(results[i]->members, wanted)) return results[i];
       if (from == nullptr) from = &listed_[i];
     }
     if (from == nullptr) return std::nullopt;

@@ -64,7 +64,7 @@ class BootstrapPeer {
   /// Records the address of such a member, which has proved the cluster key and can admit this peer.
   void note_caller(const std::string& address) const {
     const std::lock_guard lock(mutex_);
-    if (callers_.size() < limits::peers_max && std::ranges::count(callers_, address) == 0)
+    if (callers_.size() < limits::peers_max && !std::ranges::contains(callers_, address))
       callers_.push_back(address);
   }
   std::vector<std::string> callers() const {

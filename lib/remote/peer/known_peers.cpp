@@ -182,7 +182,7 @@ bool KnownPeers::has_rival(SteadyTime now) const {
 void KnownPeers::note_founder(const std::string& address) {
   if (engine::validate_peer_address(address) != errc::ok) return;
   const std::lock_guard lock(mutex_);
-  if (founders_.size() < founders_max && std::ranges::count(founders_, address) == 0)
+  if (founders_.size() < founders_max && !std::ranges::contains(founders_, address))
     founders_.push_back(address);
 }
 

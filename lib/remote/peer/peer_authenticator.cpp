@@ -113,7 +113,7 @@ std::optional<port::Welcome> PeerAuthenticator::exclusion(const Handshake& hands
     return std::nullopt;
   port::Welcome out = welcome(handshake, other, login.peer);
   // Check the members again, because the dialler may have been added since `identify` looked it up.
-  if (out.peers_as_of == LogIndex() || std::ranges::count(out.peers, login.peer, &port::Server::id) != 0)
+  if (out.peers_as_of == LogIndex() || std::ranges::contains(out.peers, login.peer, &port::Server::id))
     return std::nullopt;
   out.peers.clear();
   out.founders.clear();
@@ -126,7 +126,7 @@ bool PeerAuthenticator::learn_from(PeerId from, const port::Welcome& welcome) co
     return false;
   }
   const auto includes = [&](PeerId id) {
-    return std::ranges::count(welcome.peers, id, &port::Server::id) != 0;
+    return std::ranges::contains(welcome.peers, id, &port::Server::id);
   };
   for (const std::string& address : welcome.founders) known_->note_founder(address);
   if (includes(rules_.self)) known_->note_included(welcome.peers_as_of);

@@ -16,7 +16,7 @@ void PeerLinks::connect(const port::Membership& members, const std::vector<port:
   });
   known.set_committed(members.servers, members.index);
   const PeerId self = config_.link.authenticator->rules().self;
-  if (std::ranges::count(members.servers, self, &port::Server::id) != 0) known.note_included(members.index);
+  if (std::ranges::contains(members.servers, self, &port::Server::id)) known.note_included(members.index);
   known.set_reported(self, coming);
   arm(config_.link.clock->steady());
 }

@@ -249,7 +249,7 @@ class RequestMaker {
       // A waiting transaction has only one position among the blocked senders of each queue, so it must not
       // name a queue twice.
       if (request->waits_for_room &&
-          std::ranges::count(request->parts, part.queue, &node::TransactRequest::Part::queue) != 0)
+          std::ranges::contains(request->parts, part.queue, &node::TransactRequest::Part::queue))
         require(invalid("a transaction that waits for room has two parts for one queue"));
       node::TransactRequest::Part& to = request->parts.emplace_back();
       to.queue = part.queue;

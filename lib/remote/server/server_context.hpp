@@ -122,7 +122,7 @@ struct AcceptedLogin {
     const auto user = users.find(principal);
     if (user == nullptr || !has_secret()) return false;
     const auto& row = user->info().row;
-    return key ? std::ranges::count(row.keys, *key) == 0 : row.password != password_hash;
+    return key ? !std::ranges::contains(row.keys, *key) : row.password != password_hash;
   }
 };
 

@@ -82,7 +82,7 @@ class KillPeersRun : AnyKillRun {
     const auto all_work = [this] {
       const std::vector<std::uint64_t> at_work = numbers_in(inside("at_work"));
       return std::ranges::all_of(process_numbers_,
-                                 [&](auto one) { return std::ranges::count(at_work, one) != 0; });
+                                 [&](auto one) { return std::ranges::contains(at_work, one); });
     };
     if (!test::eventually([&] { return all_work() || !all_run(); }, 2min, 20ms))
       violation("not every peer can send: " + last_words());

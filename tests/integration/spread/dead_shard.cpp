@@ -63,7 +63,7 @@ TEST_CASE("peers of a dead shard are replaced at their addresses, and it is reco
 
   REQUIRE_NOTHROW(node.recover_shard(4, {.give_up = gives_up}).value());
   REQUIRE(eventually([&] { return status().is_settled() && queue.statistics().has_value(); }));
-  CHECK(std::ranges::count(ids, queue.send("afterwards").value().id) == 0);
+  CHECK(!std::ranges::contains(ids, queue.send("afterwards").value().id));
   REQUIRE(eventually([&] { return status().is_settled() && status().shards.at(0).replicas.size() == 3; }));
   REQUIRE(node.backup(backup));
   cluster.close(0);

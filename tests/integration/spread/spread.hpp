@@ -69,7 +69,7 @@ inline std::size_t parts_among(const std::vector<MessageId>& ids) {
 
 inline std::ptrdiff_t replicas_on(const ClusterStatus& status, std::uint64_t peer) {
   return std::ranges::count_if(status.shards, [peer](const ShardSummary& shard) {
-    return std::ranges::count(shard.replicas, peer, &ReplicaSummary::peer) != 0;
+    return std::ranges::contains(shard.replicas, peer, &ReplicaSummary::peer);
   });
 }
 

@@ -60,7 +60,7 @@ void AllocationTrial::check(const Error& error) const noexcept {
                                errc::unreachable, errc::closed};
   if (error == errc::ok || (is_closing_ && (error == errc::closed || error == errc::outcome_unknown))) return;
   const bool is_allowed =
-      std::ranges::count(allowed, error.code) != 0 || (may_time_out_ && error == errc::timeout);
+      std::ranges::contains(allowed, error.code) || (may_time_out_ && error == errc::timeout);
   if (!FailingAllocations::has_failed() || !is_allowed) violate("unexpected error", error);
 }
 

@@ -18,7 +18,7 @@ bool settles_with(SimRig& rig, std::size_t voters) {
 }
 
 bool has_left(SimRig& rig, std::size_t peer) {
-  return std::ranges::count(rig.status().peers, rig.address(peer), &PeerStatus::address) == 0;
+  return !std::ranges::contains(rig.status().peers, rig.address(peer), &PeerStatus::address);
 }
 
 /// Whether the latest configuration in the log of `at`, committed or not, includes `peer`.
@@ -30,8 +30,8 @@ bool log_names(const SimRig& rig, std::size_t at, ShardId shard, PeerId peer) {
     if (record.type == port::EntryType::change) newest = as_text(record.body.bytes());
     return Result<void>();
   }));
-  return std::ranges::count(replication::decode_configuration(as_bytes(newest)).value(), peer,
-                            &port::Server::id) != 0;
+  return std::ranges::contains(replication::decode_configuration(as_bytes(newest)).value(), peer,
+                               &port::Server::id);
 }
 
 void check_logs_wait_for(SimRig& rig, std::size_t peer) {

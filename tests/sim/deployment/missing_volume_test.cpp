@@ -23,7 +23,7 @@ TEST_CASE("auto join: peers without their volumes are not replaced while a shard
   auto shards = node.cluster_status().value().shards;
   std::erase_if(shards, [&ids](const ShardSummary& shard) {
     return std::ranges::any_of(ids, [&shard](std::uint64_t id) {
-      return std::ranges::count(shard.replicas, id, &ReplicaSummary::peer) == 0;
+      return !std::ranges::contains(shard.replicas, id, &ReplicaSummary::peer);
     });
   });
   REQUIRE_FALSE(shards.empty());

@@ -58,7 +58,7 @@ void fill_with_dead_standbys(Node& node, std::size_t members) {
 
 bool is_listed_as_member(DeployedService& service, std::size_t instance) {
   const auto peers = service.sender().cluster_status().value().peers;
-  return std::ranges::count(peers, service.id(instance), &PeerStatus::id) != 0;
+  return std::ranges::contains(peers, service.id(instance), &PeerStatus::id);
 }
 
 }  // namespace
@@ -250,7 +250,7 @@ TEST_CASE("takeover: at the limit of peers, a standby makes room if it is long d
   CHECK(add_dead_standby(node, 600) == errc::limit_exceeded);
   const auto peers = node.cluster_status().value().peers;
   CHECK(peers.size() == limits::peers_max);
-  CHECK(std::ranges::count(peers, service.id(unneeded), &PeerStatus::id) == 0);
+  CHECK(!std::ranges::contains(peers, service.id(unneeded), &PeerStatus::id));
 }
 
 TEST_CASE("takeover: at the limit of peers, only a standby that was never ready makes room after 30 s",

@@ -158,7 +158,7 @@ TEST_CASE("a rolling restart moves no replica, with or without drains", "[heavy]
     if (drains) {
       REQUIRE(rig.leading().drain_peer(peer + 1));
       rig.run_for(3s);
-      CHECK(std::ranges::count(rig.status().shards, peer + 1, &ShardSummary::leader) == 0);
+      CHECK(!std::ranges::contains(rig.status().shards, peer + 1, &ShardSummary::leader));
     }
     rig.restart_slowly(peer);
     if (drains) REQUIRE(rig.leading().drain_peer(peer + 1, false));

@@ -49,7 +49,7 @@ TEST_CASE("after ten minutes, a silent peer's replicas are replaced and an unuse
   const auto after = node.cluster_status().value().shards;
   REQUIRE(after.size() == 1);
   CHECK(after[0].replicas.size() == 3);
-  CHECK(std::ranges::count(after[0].replicas, silent + 1, &ReplicaSummary::peer) == 0);
+  CHECK(!std::ranges::contains(after[0].replicas, silent + 1, &ReplicaSummary::peer));
   CHECK(node.open_queue("kept").value().receive().value().at(0).body() == "one");
 
   CHECK_FALSE(rig.replicas(silent).empty());

@@ -70,7 +70,7 @@ TEST_CASE("peers that return after a recovery delete their replicas and change n
   REQUIRE(rig.node(0).recover_shard(rig.shard, {.give_up = gives_up}));
   // The recovered shard returns `no_quorum` until it has its queue, and never reports the queue as deleted.
   const auto sent = repeat_until_quorum(rig, 1ms, [&] { return hit.send("afterwards"); });
-  CHECK(std::ranges::count(rig.ids, sent.value().id) == 0);
+  CHECK(!std::ranges::contains(rig.ids, sent.value().id));
   CHECK(hit.erase(leased.receipt()).error() == (gives_up ? errc::ok : errc::stale_receipt));
 
   rig.cut_power(rig.survivor);

@@ -55,7 +55,7 @@ struct OutageCluster : SimRig {
     }
     REQUIRE(dead_shards.size() < parts);
   }
-  bool is_victim(std::size_t peer) const { return std::ranges::count(victims, peer) != 0; }
+  bool is_victim(std::size_t peer) const { return std::ranges::contains(victims, peer); }
   std::vector<std::size_t> survivors() const {
     std::vector<std::size_t> peers;
     for (std::size_t peer = 0; peer < size(); ++peer) {

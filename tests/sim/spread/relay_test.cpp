@@ -51,7 +51,7 @@ TEST_CASE("a peer that looks for a shard's leader does not wait for replicas tha
   std::vector<std::size_t> followers;
   std::vector<std::size_t> without_replica;
   for (std::size_t peer = 0; peer < rig.size(); ++peer) {
-    const bool has_replica = std::ranges::count(shard.replicas, peer + 1, &ReplicaSummary::peer) != 0;
+    const bool has_replica = std::ranges::contains(shard.replicas, peer + 1, &ReplicaSummary::peer);
     if (peer + 1 != shard.leader) (has_replica ? followers : without_replica).push_back(peer);
   }
   const std::size_t caller = without_replica.at(0);

@@ -268,7 +268,7 @@ TEST_CASE("peers: a rejected peer warns once, after its first attempts") {
   two->links->connect(PeerScene::servers({1, 2}), {});
   const std::string line = "peer 1 at inproc://peer1: no connection: peer_rejected";
   scene.run_for(500ms);
-  CHECK(std::ranges::count(scene.warnings(), line) == 0);
+  CHECK(!std::ranges::contains(scene.warnings(), line));
   scene.run_for(5s);
   CHECK(std::ranges::count(scene.warnings(), line) == 1);
 }

@@ -62,7 +62,7 @@ void ServerBridges::apply(const std::vector<DeclaredBridge>& declared) {
   if (is_stopped_) return;
   stop_all_but(declared);
   for (DeclaredBridge bridge : declared) {
-    if (std::ranges::count(running_, bridge.identity, &RunningBridge::identity) != 0) continue;
+    if (std::ranges::contains(running_, bridge.identity, &RunningBridge::identity)) continue;
     bridge.options.client.observer = log_;
     running_.push_back({bridge.identity, Bridge(service_, bridge.source, bridge.options)});
   }
@@ -76,7 +76,7 @@ void ServerBridges::stop() {
 
 void ServerBridges::stop_all_but(const std::vector<DeclaredBridge>& declared) {
   const auto is_obsolete = [&declared](const RunningBridge& bridge) {
-    return std::ranges::count(declared, bridge.identity, &DeclaredBridge::identity) == 0;
+    return !std::ranges::contains(declared, bridge.identity, &DeclaredBridge::identity);
   };
   for (RunningBridge& running : running_) {
     if (is_obsolete(running)) running.bridge.request_stop();  // so that they settle at the same time

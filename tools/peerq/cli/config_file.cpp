@@ -224,7 +224,7 @@ std::optional<std::uint64_t> line_of(const NamedOption& option, const ConfigSect
   for (const ConfigSetting& setting : section.settings) {
     if (option.flag != "--" + setting.key) continue;
     if (option.value.empty() || option.value == setting.value) return setting.line;
-    if (std::ranges::count(config_words(setting.value), option.value) != 0) return setting.line;
+    if (std::ranges::contains(config_words(setting.value), option.value)) return setting.line;
   }
   return std::nullopt;
 }

@@ -162,7 +162,7 @@ std::string text_of_changes(const ClusterStatus& status) {
       parts.push_back(peer.address + ": still the leader");
     } else if (peer.votes && peer.silent_for > long_silence) {
       parts.push_back(peer.address + " is down and may block the change: restart, remove or replace it");
-    } else if (peer.drained && std::ranges::count(status.shards, peer.id, &ShardSummary::leader) != 0) {
+    } else if (peer.drained && std::ranges::contains(status.shards, peer.id, &ShardSummary::leader)) {
       parts.push_back(peer.address + ": still leads a shard");
     }
   }

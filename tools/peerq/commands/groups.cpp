@@ -86,7 +86,7 @@ std::optional<bool> group_is_in_state(const Queue& queue, const std::string& id,
   for (ListGroupsOptions options{.state = state, .max_groups = limits::page_max};;) {
     const auto page = queue.list_groups(options);
     if (!page) return std::nullopt;
-    if (std::ranges::count(page->groups, id, &GroupSummary::group_id) != 0) return true;
+    if (std::ranges::contains(page->groups, id, &GroupSummary::group_id)) return true;
     if (!page->next || *page->next > id) return false;
     options.after = *page->next;
   }

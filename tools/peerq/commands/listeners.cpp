@@ -177,7 +177,7 @@ std::vector<Failure> listener_failures(const Serve& wanted, const Common& common
   std::set<std::string> seen;
   // A listener reports `in_use` only after its other checks.
   const auto check = [&](const std::string& address, const Error& error, const NamedOption& option) {
-    const bool is_own = error == errc::in_use && std::ranges::count(own, socket_of(address), socket_of) != 0;
+    const bool is_own = error == errc::in_use && std::ranges::contains(own, socket_of(address), socket_of);
     if (error == errc::ok || (is_own && seen.insert(address).second)) return;
     failures.push_back({.error = error, .option = option});
   };

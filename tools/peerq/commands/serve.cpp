@@ -174,7 +174,7 @@ void check_could_open(const NodeOptions& options) {
   const Error error = Node::validate(options).error();
   if (error == errc::ok) return;
   // Without --address, a peer's address is its first --listen address.
-  const bool is_about_address = std::ranges::count(marked_serve_flags(error.detail), "--address") != 0;
+  const bool is_about_address = std::ranges::contains(marked_serve_flags(error.detail), "--address");
   throw Failure{.error = error, .option = {is_about_address ? "--listen" : ""}};
 }
 

@@ -194,7 +194,7 @@ void kick_by_id(const Common& common, const Queue& queue, const SettleArguments&
     const auto message = queue.explain(id);
     if (message.error() == errc::message_not_found) return message_is_absent(queue, text);
     std::string state = message ? fmt::format("; its state is {}", detail::enum_word(message->status)) : "";
-    if (message && std::ranges::count(message->holds, HoldKind::group_parked, &Hold::kind) != 0)
+    if (message && std::ranges::contains(message->holds, HoldKind::group_parked, &Hold::kind))
       state = fmt::format(", but its group {} is: see `peerq group unpark`", printable(message->group_id));
     return Error(errc::message_not_found, fmt::format("message {} is not parked{}", text, state));
   });

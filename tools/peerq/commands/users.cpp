@@ -122,7 +122,7 @@ std::optional<std::vector<std::string>> changed_keys(Reached& service, const Use
       refuse_usage(fmt::format("{0} does not have the key {1}; see peerq user show {0}", wanted.name, key));
   }
   for (const std::string& key : wanted.keys_to_add) {
-    if (std::ranges::count(keys, key) == 0) keys.push_back(key);
+    if (!std::ranges::contains(keys, key)) keys.push_back(key);
   }
   return keys;
 }

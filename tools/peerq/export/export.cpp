@@ -87,7 +87,7 @@ using QueuesByName = std::map<std::string, QueueDescription>;
 std::vector<TopicDescription> topics_to_export(QueueService& service, const std::vector<std::string>& names) {
   std::vector<TopicDescription> topics = all_listed(service, &QueueService::list_topics);
   std::erase_if(topics, [&names](const TopicDescription& topic) {
-    return !names.empty() && std::ranges::count(names, topic.name) == 0;
+    return !names.empty() && !std::ranges::contains(names, topic.name);
   });
   return topics;
 }

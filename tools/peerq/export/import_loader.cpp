@@ -175,7 +175,7 @@ void ImportLoader::create_queues() {
   }
   for (const auto& entry : std::exchange(new_queues_, {})) {
     const QueueDescription& wanted = entry.second;
-    if (std::ranges::count(new_topics_, wanted.options.beside, &NewTopic::name) != 0) create_topics();
+    if (std::ranges::contains(new_topics_, wanted.options.beside, &NewTopic::name)) create_topics();
     import_line(entry.first, [&] {
       auto created = service_.create_queue(wanted.name, wanted.options);
       const bool keeps_its_options = options_.append && !created && created.error() == errc::queue_exists;
@@ -334,7 +334,7 @@ void ImportLoader::add_subscription(std::uint64_t line, const ExportedSubscripti
   } else if (waiting->subscribers.contains(subscription.queue)) {
     before.push_back({.queue = subscription.queue, .subjects = waiting->subscribers.at(subscription.queue)});
   }
-  if (!options_.append || std::ranges::count(before, subscription.queue, &Subscription::queue) == 0) {
+  if (!options_.append || !std::ranges::contains(before, subscription.queue, &Subscription::queue)) {
     const detail::GivenSubscription given{subscription.topic, subscription.queue, subscription.subjects};
     if (waits) {
       waiting->subscribers[subscription.queue] =

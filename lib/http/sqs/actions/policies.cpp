@@ -68,7 +68,7 @@ nlohmann::json granted_actions(const nlohmann::json& names) {
   nlohmann::json actions;
   for (const nlohmann::json& element : names) {
     const auto& name = element.get_ref<const std::string&>();
-    if (std::ranges::count(shareable_actions, name) == 0)
+    if (!std::ranges::contains(shareable_actions, name))
       throw invalid_parameter(quoted_input(name) + " is not an action that can be granted to other accounts");
     actions.push_back("SQS:" + name);
   }

@@ -292,7 +292,7 @@ nlohmann::json get_queue_attributes(ManagementCall& call) {
   std::set<std::string_view> names;
   for (const nlohmann::json& element : member_of(call.request.input, "AttributeNames")) {
     const std::string_view name = element.get_ref<const std::string&>();
-    if (name != "All" && !is_settable_attribute(name) && std::ranges::count(read_only_attributes, name) == 0)
+    if (name != "All" && !is_settable_attribute(name) && !std::ranges::contains(read_only_attributes, name))
       throw SqsError{ErrorCode::invalid_attribute_name, "unknown attribute " + quoted_input(name)};
     names.insert(name);
   }

@@ -226,7 +226,7 @@ std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) const {
   for (const QueuePointer& queue : receive.queues) {
     for (std::size_t i = 0; i < queue->parts.size(); ++i) {
       Source source{queue, (queue->next + i) % queue->parts.size()};
-      if (!source.part().may_have || std::ranges::count(receive.passed, source.id()) != 0) continue;
+      if (!source.part().may_have || std::ranges::contains(receive.passed, source.id())) continue;
       if (router_.monitor().state_of(source.part().shard) != ShardState::available) continue;
       queue->next = source.number + (source.part().is_draining ? 0 : 1);
       return source;
@@ -314,7 +314,7 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
   Requests questions;
   for (const QueuePointer& queue : receive->queues) {
     for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number) {
-      if (std::ranges::count(receive->passed, source.id()) != 0 ||
+      if (std::ranges::contains(receive->passed, source.id()) ||
           (skips_silent && source.part().is_unreachable))
         continue;
       if (!needs_all && is_unavailable(source)) {

@@ -36,7 +36,7 @@ bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& 
     return session->verb == SessionRequest::Verb::close &&
            backlog.sessions.contains(session->session.value, backlog.line);
   if (const auto* transact = request.as<TransactRequest>())
-    return std::ranges::count(transact->parts, queue, &TransactRequest::Part::queue) != 0;
+    return std::ranges::contains(transact->parts, queue, &TransactRequest::Part::queue);
   return request.kind == Kind::command && (request.queue == queue || request.queue == QueueId());
 }
 

@@ -348,7 +348,7 @@ void BlockedSenders::close(QueueId queue) {
   std::vector<RequestPointer> users;
   for (const auto& [key, request] : by_deadline_) {
     const auto* transact = request->as<TransactRequest>();
-    if (transact != nullptr && std::ranges::count(transact->parts, queue, &TransactRequest::Part::queue) != 0)
+    if (transact != nullptr && std::ranges::contains(transact->parts, queue, &TransactRequest::Part::queue))
       users.push_back(request);
   }
   for (const RequestPointer& request : users) end_wait(*request);

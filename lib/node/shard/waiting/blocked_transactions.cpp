@@ -73,7 +73,7 @@ std::uint64_t sum_topic_versions(port::QueueMachine& machine, const TransactRequ
 }
 
 bool has_room_claim(const std::vector<TransactionWait::Room>& rooms, RoomClaim claim) {
-  return std::ranges::count(rooms, claim, &TransactionWait::Room::claim) != 0;
+  return std::ranges::contains(rooms, claim, &TransactionWait::Room::claim);
 }
 
 }  // namespace
@@ -135,7 +135,7 @@ engine::Depth BlockedSenders::reserved_for_others(const TransactRequest& transac
   for (const auto& source : transact.parts) {
     if (source.erases.empty() || !has_waiting(source.queue)) continue;
     const auto* first = queues_.at(source.queue).waiting.begin()->second->as<TransactRequest>();
-    if (first != nullptr && std::ranges::count(holders, first) == 0) holders.push_back(first);
+    if (first != nullptr && !std::ranges::contains(holders, first)) holders.push_back(first);
   }
   engine::Depth reserved = found->second.reserved;
   for (const TransactRequest* holder : holders) {

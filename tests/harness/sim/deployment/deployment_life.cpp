@@ -122,7 +122,7 @@ void DeploymentLife::start_without_volumes() {
   InstanceSet pair = members_;
   std::erase_if(pair, [&](std::size_t member) {
     const std::uint64_t id = instances_.identity(member)->peer.value;
-    return std::ranges::count(shard.replicas, id, &ReplicaSummary::peer) == 0;
+    return !std::ranges::contains(shard.replicas, id, &ReplicaSummary::peer);
   });
   pair.erase(any_of(pair));
   if (!has_listed_member_beside(pair)) return;
@@ -271,7 +271,7 @@ void DeploymentLife::continue_leave(std::size_t instance) {
   if (left.error() == errc::peer_rejected) {
     const auto status = checks_.leader_status();
     const std::uint64_t id = instances_.identity(instance)->peer.value;
-    if (!status || std::ranges::count(status->peers, id, &PeerStatus::id) != 0) return;
+    if (!status || std::ranges::contains(status->peers, id, &PeerStatus::id)) return;
   } else if (!left) {
     return violations_.push_back(fmt::format("instance {} cannot leave: {}", instance, left.error().text()));
   }

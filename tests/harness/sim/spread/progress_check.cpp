@@ -56,7 +56,7 @@ void ProgressCheck::run(const std::vector<std::size_t>& spared) {
 
 bool ProgressCheck::is_route_spared(const std::vector<std::size_t>& spared, const std::string& group) const {
   const engine::QueueConfig& queue = watch_.queue("work");
-  const auto is_spared = [&spared](PeerId id) { return std::ranges::count(spared, id.value - 1) != 0; };
+  const auto is_spared = [&spared](PeerId id) { return std::ranges::contains(spared, id.value - 1); };
   const auto has_majority = [&](std::size_t generation) {
     const ShardId shard = queue.shards[routing::part_for_key(queue, generation, as_bytes(group))];
     const engine::ShardPlace* const place = watch_.map().find(shard);

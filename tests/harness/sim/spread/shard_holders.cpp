@@ -90,14 +90,14 @@ void ShardHolders::poll() {
   if (!leader) return;
   change_->is_committed = change_->is_committed || ask(*leader, change_->verb, change_->subject);
   if (!change_->is_committed) return;
-  if (const auto joining = change_->joining; joining && std::ranges::count(peers_, *joining) == 0) {
+  if (const auto joining = change_->joining; joining && !std::ranges::contains(peers_, *joining)) {
     if (!ask(*leader, MemberVerb::claim, joining)) return;
     peers_.push_back(*joining);
     return start(*joining);
   }
   const PeerId subject(change_->subject ? *change_->subject + 1 : 0);
   if (change_->removes() && watch_.map().names(subject)) return;
-  const bool leads = std::ranges::count(watch_.map().shards, subject, &engine::ShardPlace::leader) != 0;
+  const bool leads = std::ranges::contains(watch_.map().shards, subject, &engine::ShardPlace::leader);
   if (change_->verb == MemberVerb::drain && leads) return;
   if (has_desired_members(*leader)) finish();
 }

@@ -89,7 +89,7 @@ void ShardWatch::check_send(ShardId shard, const port::LogRecord& record, const 
   const auto seal = seals_.find({send.queue, record.term});
   if (seal == seals_.end()) return;
   const engine::PartRole& role = seal->second;
-  const bool keeps_nothing = std::ranges::count(role.successors, QueueId()) == 0;
+  const bool keeps_nothing = !std::ranges::contains(role.successors, QueueId());
   const auto is_handed_over = [&role](const engine::SendItem& item) {
     const Bytes key = engine::key_of({}, item);
     return !key.empty() && role.successor_of(engine::partition_hash(key)) != QueueId();

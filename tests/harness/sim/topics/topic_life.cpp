@@ -87,7 +87,7 @@ void TopicLife::start_clients(Node& node) {
 }
 
 void TopicLife::add_queue(const Queue& queue) {
-  if (std::ranges::count(queues_, queue.name()) != 0) return;
+  if (std::ranges::contains(queues_, queue.name())) return;
   world_.add(queue);
   queues_.push_back(queue.name());
 }

@@ -76,7 +76,7 @@ class Soak {
 
   void run_cycle(std::uint64_t cycle) {
     for (std::size_t index = 0; index < all_faults().size(); ++index) {
-      if (std::ranges::count(options_.faults, all_faults()[index].name) == 0) continue;
+      if (!std::ranges::contains(options_.faults, all_faults()[index].name)) continue;
       for (std::uint64_t run = 0; run < options_.runs; ++run) run_one(index, cycle * options_.runs + run);
     }
   }

@@ -256,12 +256,12 @@ TEST_CASE("planner: a rolling restart with drains moves leaders and no replica")
   for (placement::PlannedPeer& peer : cluster.peers) {
     peer.is_drained = true;
     cluster.settle();
-    CHECK(std::ranges::count(cluster.map.shards, peer.id, &ShardPlace::leader) == 0);
+    CHECK(!std::ranges::contains(cluster.map.shards, peer.id, &ShardPlace::leader));
     peer.presence = Presence::absent;
     cluster.settle();
     peer = {.id = peer.id};
     cluster.settle();
-    CHECK(std::ranges::count(cluster.map.shards, peer.id, &ShardPlace::leader) > 0);
+    CHECK(std::ranges::contains(cluster.map.shards, peer.id, &ShardPlace::leader));
   }
   CHECK(cluster.moves == 0);
 }
