@@ -11,7 +11,7 @@
 #include "peerq/base/export.hpp"
 
 #define PEERQ_VERSION_MAJOR 0
-#define PEERQ_VERSION_MINOR 6
+#define PEERQ_VERSION_MINOR 7
 #define PEERQ_VERSION_PATCH 0
 
 #define PEERQ_DETAIL_QUOTE(text) #text

@@ -22,7 +22,7 @@ GUIDE_FOLDERS = (ROOT / "docs/manual/guide", ROOT / "docs/manual/forwarding")
 
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(guide LANGUAGES CXX)
-find_package(peerq 0.6 REQUIRED)
+find_package(peerq 0.7 REQUIRED)
 add_executable(guide guide.cpp)
 target_link_libraries(guide PRIVATE peerq::peerq)
 """
