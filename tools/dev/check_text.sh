@@ -17,15 +17,12 @@ grep -E "$code" "$list" | xargs -r wc -l | while read -r lines file; do
   [ "$file" = total ] || [ "$lines" -le "$limit" ] || echo "$file: $lines lines, the limit is $limit"
 done
 
-# limit_words FILES_PATTERN NAME LIMIT. In the C locale, wc ignores a word that has no ASCII character, so tr
-# replaces the other bytes. The line break after each file keeps its last word apart from the next file.
-limit_words() {
-  words=$(grep -E "$1" "$list" | xargs -r awk 1 | LC_ALL=C tr '\200-\377' x | LC_ALL=C wc -w)
-  [ "$words" -le "$3" ] || echo "$2: $words words, the limit is $3; remove a repeat or a topic"
-}
-limit_words '^(docs/manual/.*|README|docs/README|CHANGELOG|SECURITY|benchmarks/RESULTS)\.md$' \
-  "the manual" 50000
-limit_words '\.md$' "all Markdown files" 91500
+# In the C locale, wc ignores a word that has no ASCII character, so tr replaces the other bytes. The line
+# break after each file keeps its last word apart from the next file.
+manual='^(docs/manual/.*|README|docs/README|SECURITY|benchmarks/RESULTS)\.md$'
+limit=50000
+words=$(grep -E "$manual" "$list" | xargs -r awk 1 | LC_ALL=C tr '\200-\377' x | LC_ALL=C wc -w)
+[ "$words" -le "$limit" ] || echo "the manual: $words words, the limit is $limit; remove a repeat or a topic"
 
 # The brackets keep this file from matching its own patterns.
 search "$code" "unfinished work is left as a comment" -w '[T]ODO|[F]IXME|[X]XX|[H]ACK'

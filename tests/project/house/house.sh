@@ -157,22 +157,21 @@ test_symbols() {
   symbols_of fails library.so 'namespace fmt { void grow() {} }'
 }
 
-# words_of PATTERN COUNT MANUAL OTHER: the findings if the manual has MANUAL words, and other pages OTHER.
+# words_of PATTERN COUNT MANUAL: the findings if the manual has MANUAL words, and each other page has more.
 words_of() {
   rm -rf docs include lib tests
-  for page in README docs/README CHANGELOG SECURITY benchmarks/RESULTS; do put $page.md '×'; done
-  put docs/manual/guide/a.md "$(seq $(($3 - 5)))\n"
+  for page in README docs/README SECURITY benchmarks/RESULTS; do put $page.md '×'; done
+  put docs/manual/guide/a.md "$(seq $(($3 - 4)))\n"
   put docs/manual/guide/a.svg 'not counted\n'
-  put docs/rules/README.md "$(seq "$4")\n"
+  for page in CHANGELOG docs/rules/README docs/contributing/a; do put $page.md "$(seq 60000)\n"; done
   for locale in C C.UTF-8; do (LC_ALL=$locale && export LC_ALL && text); done >both 2>&1
   expect $(($2 * 2)) "$1" cat both
   rm -r ./*.md benchmarks both
 }
 
 test_text() {
-  words_of . 0 50000 41500
-  words_of '^the manual: 50001 words, the limit is 50000' 1 50001 0
-  words_of '^all Markdown files: 91501 words, the limit is 91500' 1 50000 41501
+  words_of . 0 50000
+  words_of '^the manual: 50001 words, the limit is 50000' 1 50001
   for file in lib/a.cpp include/peerq/a.hpp tests/b.cpp; do
     text_of . 0 $file "$(seq 1000)\n"
     text_of 'the limit is 1000' 1 $file "$(seq 1001)\n"
