@@ -22,6 +22,18 @@ function(peerq_private_boost target)
   target_link_libraries(${target} PRIVATE $<BUILD_INTERFACE:Boost::headers>)
 endfunction()
 
+# peerq_private_fmt(<target>): the same for fmt, so that the application can link any version of it. Its
+# compiled part is in the core library. A shared core hides it, so each shared library has its own.
+function(peerq_private_fmt target)
+  target_compile_definitions(${target} PRIVATE fmt=peerq_fmt)
+  target_include_directories(${target} SYSTEM PRIVATE
+    $<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>)
+  get_target_property(type ${target} TYPE)
+  if(target STREQUAL "peerq_core" OR type STREQUAL "SHARED_LIBRARY")
+    target_sources(${target} PRIVATE $<TARGET_OBJECTS:peerq_bundled_fmt>)
+  endif()
+endfunction()
+
 # peerq_limit_exports(<target>): a shared library exports only names of peerq. Hidden visibility is not
 # enough, because the headers of several dependencies override it. The target's property PEERQ_EXPORTS may
 # name a version script of its own. The link fails if the library needs a name that no other exports.

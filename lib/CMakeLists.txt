@@ -4,10 +4,15 @@ file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "")
 file(COPY_FILE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp"
   ONLY_IF_DIFFERENT)
 
+add_library(peerq_bundled_fmt OBJECT os/text/private_fmt.cpp)
+peerq_target(peerq_bundled_fmt)
+peerq_private_fmt(peerq_bundled_fmt)
+
 function(peerq_library target output)
   add_library(${target} "${PROJECT_BINARY_DIR}/lib/empty.cpp")
   peerq_target(${target})
   peerq_monotonic_waits(${target})
+  peerq_private_fmt(${target})
   set_target_properties(${target} PROPERTIES OUTPUT_NAME ${output} INSTALL_RPATH "$ORIGIN"
     VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
   target_include_directories(${target}
@@ -32,7 +37,7 @@ get_target_property(type peerq_core TYPE)
 if(type STREQUAL "SHARED_LIBRARY")
   target_compile_definitions(peerq_core PUBLIC PEERQ_SHARED)
 endif()
-target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
+target_link_libraries(peerq_core PUBLIC Threads::Threads)
 
 # The adapters have units of their own, so that the macros of their libraries do not reach the node.
 set(node "")
@@ -58,7 +63,7 @@ endforeach()
 
 if(PEERQ_WITH_TESTKIT)
   peerq_library(peerq_testkit peerq_testkit)
-  target_link_libraries(peerq_testkit PUBLIC peerq_core PRIVATE fmt::fmt)
+  target_link_libraries(peerq_testkit PUBLIC peerq_core)
   if(type STREQUAL "SHARED_LIBRARY") # its headers declare nearly all that it defines, without PEERQ_API
     set_target_properties(peerq_testkit PROPERTIES CXX_VISIBILITY_PRESET default)
   endif()

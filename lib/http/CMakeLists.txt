@@ -13,8 +13,7 @@ peerq_add_units(peerq_http json $<$<NOT:$<CONFIG:Debug,MinSizeRel>>:-O2>
   $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>)
 peerq_private_boost(peerq_http)
 target_link_libraries(peerq_http PUBLIC peerq_core
-  PRIVATE fmt::fmt OpenSSL::SSL PrometheusCore::PrometheusCore
-    $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
+  PRIVATE OpenSSL::SSL PrometheusCore::PrometheusCore $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
 peerq_build_on_demand(peerq_http)
 
 include("${CMAKE_CURRENT_SOURCE_DIR}/dashboard/assets.cmake")

@@ -37,7 +37,7 @@ function(peerq_relink target)
     target_sources(${target} PRIVATE $<TARGET_OBJECTS:${part}>)
     add_dependencies(${target} ${part})
   endforeach()
-  target_sources(${target} PRIVATE certificate_bundle.c)
+  target_sources(${target} PRIVATE certificate_bundle.c $<TARGET_OBJECTS:peerq_bundled_fmt>)
   set_target_properties(${target} PROPERTIES LINKER_LANGUAGE CXX POSITION_INDEPENDENT_CODE ON)
   target_link_libraries(${target} PRIVATE peerq_dependencies)
   target_link_options(${target} PRIVATE -s LINKER:--gc-sections,--exclude-libs=ALL

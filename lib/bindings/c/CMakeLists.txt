@@ -11,7 +11,7 @@ peerq_folder(peerq_c)
 target_include_directories(peerq_c
   PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
   PRIVATE "${PEERQ_PRIVATE_ROOT}")
-target_link_libraries(peerq_c PRIVATE fmt::fmt)
+peerq_private_fmt(peerq_c)
 
 if(BUILD_SHARED_LIBS) # the shared core hides the parts that this library uses
   foreach(library peerq_core ${PEERQ_TRANSPORTS})

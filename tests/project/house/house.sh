@@ -153,8 +153,9 @@ test_symbols() {
     symbols_of fails $library 'namespace asio_query_fn { int instance; }'
     symbols_of fails $library 'extern "C" void mdb_env_open() {}'
   done
-  symbols_of passes library.a 'namespace fmt { void grow() {} }'
-  symbols_of fails library.so 'namespace fmt { void grow() {} }'
+  symbols_of passes library.a 'namespace kj { void grow() {} }'
+  symbols_of fails library.a 'namespace fmt { void grow() {} }'
+  symbols_of fails library.so 'namespace kj { void grow() {} }'
 }
 
 # words_of PATTERN COUNT MANUAL: the findings if the manual has MANUAL words, and each other page has more.

@@ -3,8 +3,8 @@
 # Usage: symbols.sh LIBRARY...
 #
 # A shared library may export only names of peerq. An archive may also define inline functions of the standard
-# library and of the libraries that the application links together with it, such as fmt. What is compiled into
-# peerq must have private names, and no library may need a compiled part of Boost or xxHash.
+# library and of the libraries that the application links together with it, such as Cap'n Proto. What is
+# compiled into peerq must have private names, and no library may need a compiled Boost, fmt or xxHash.
 set -eu
 [ $# -gt 0 ] || { echo "usage: symbols.sh LIBRARY..." >&2; exit 2; }
 symbols=$(mktemp)
@@ -14,13 +14,13 @@ foreign() {
   awk -v "shared=$1" '
     NF < 2 || /:$/ { next }
     { name = $1; sub(/^DW\.ref\./, "", name) }
-    name ~ /5boost|8nlohmann|^_ZN4utf8|^(boost_|asio_|XXH)/ { print name; next }
+    name ~ /5boost|3fmt|8nlohmann|^_ZN4utf8|^(boost_|asio_|XXH)/ { print name; next }
     $2 ~ /^[Uvw]$/ || name ~ /peerq/ { next }
     shared { if (name !~ /^(_init|_fini|_edata|_end|__bss_start)$/) print name; next }
     # Names with C linkage: those of the compiler, and of lib/adapters/replication/raft_engine.h.
     name !~ /^_Z/ { if (name !~ /^(__|raft_engine_)/) print name; next }
     # The outermost name is not std, which is mangled without a length.
-    name ~ /^_Z[A-Z]*[0-9]/ && name !~ /^_Z[A-Z]*([0-9]+__|3fmt|2kj|5capnp|4date|10prometheus)/ { print name }
+    name ~ /^_Z[A-Z]*[0-9]/ && name !~ /^_Z[A-Z]*([0-9]+__|2kj|5capnp|4date|10prometheus)/ { print name }
   ' "$symbols"
 }
 
