@@ -23,13 +23,12 @@ function(peerq_private_boost target)
 endfunction()
 
 # peerq_private_fmt(<target>): the same for fmt, so that the application can link any version of it. Its
-# compiled part is in the core library. A shared core hides it, so each shared library has its own.
+# compiled part is in the core library. A shared core hides it, so its users then get their own.
 function(peerq_private_fmt target)
   target_compile_definitions(${target} PRIVATE fmt=peerq_fmt)
   target_include_directories(${target} SYSTEM PRIVATE
     $<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>)
-  get_target_property(type ${target} TYPE)
-  if(target STREQUAL "peerq_core" OR type STREQUAL "SHARED_LIBRARY")
+  if(target STREQUAL "peerq_core" OR BUILD_SHARED_LIBS)
     target_sources(${target} PRIVATE $<TARGET_OBJECTS:peerq_bundled_fmt>)
   endif()
 endfunction()
