@@ -114,8 +114,8 @@ PEERQ_INLINE void NodeState::prepare(node::Request& request, Milliseconds timeou
   // A receive has read the clock for its wait.
   const SteadyTime now = request.arrived_at != SteadyTime() ? request.arrived_at : core().clock().steady();
   request.deadline = deadline_after(now, timeout);
-  thread_local const char thread_mark = 0;
-  request.caller = reinterpret_cast<std::uintptr_t>(&thread_mark);
+  // All threads are one caller, because any of them may delete a job whose result another has sent (S61).
+  request.caller = reinterpret_cast<std::uintptr_t>(&root_);
   node::start_metering(request, meter_, now);
   if (user_ != PrincipalId()) act_as(user_, sealer(), request);
 }

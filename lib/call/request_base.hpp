@@ -173,7 +173,7 @@ struct CallOptions {
   Coalescing coalescing = Coalescing::never;
   /// The number of calls that a client has coalesced into this request. The metrics count each of them.
   std::uint16_t calls = 1;
-  /// Identifies the thread or the client that the request came from. It is 0 for the node's own requests.
+  /// Identifies the `Node` or the client that the request came from. It is 0 for the node's own requests.
   std::uint64_t caller = 0;
   /// Used at a server: the number of the protocol call in which the request arrived.
   std::uint64_t call_number = 0;

@@ -65,6 +65,14 @@ bool needs_sequence(const Request& request) {
   }
 }
 
+void insert_in_order(std::deque<std::uint64_t>& queue, std::uint64_t number) {
+  if (queue.empty() || queue.back() < number) {
+    queue.push_back(number);  // `insert` would allocate a block whenever the queue is empty.
+  } else {
+    queue.insert(std::ranges::lower_bound(queue, number), number);
+  }
+}
+
 /// Returns whether the client must generate an attempt id for the request. The server recognises a resent
 /// receive by this id. It then returns the same messages again, or gives the receive its former position
 /// among the waiting receives (S21).
@@ -190,8 +198,29 @@ void CallDispatcher::give_attempt_id(PendingCall& call) {
 
 void CallDispatcher::give_sequence(PendingCall& call) {
   session_.assign(call);
+  if (call.request->shard == data_shard) {
+    const SteadyTime now = clock_.steady();
+    if (now >= std::exchange(pause_begins_at_, now + limits::session_idle_default / 2))
+      first_after_pause_ = call.number;
+  }
   if (!call.is_send || avoidance_.is_idle()) return;
   call.request->avoided_parts = avoidance_.parts_for(call.request->get<node::SendRequest>(), clock_.steady());
+}
+
+/// The session of a forwarding peer belongs to the node's owner (principal 0), so calls that the peer
+/// forwards for other users cannot use it.
+bool CallDispatcher::can_use_session(const Request& request) const noexcept {
+  return config_.uses_session && request.origin.principal == PrincipalId() && !is_for_own_memory(request);
+}
+
+/// Returns whether the request is a delete that needs a sequence number only to stay behind an older send
+/// (S61). Without one, it would be applied while the send waits for a session, or although the server refuses
+/// the send because its session has ended in a pause.
+bool CallDispatcher::must_join_session(const Request& request, std::uint64_t number) {
+  if (request.kind != Kind::settle || calls_.send_count() == 0) return false;
+  if (request.origin.session != SessionId() || !can_use_session(request)) return false;
+  if (!unsequenced_.empty() && unsequenced_.front() < number) return true;
+  return calls_.find(first_after_pause_) != nullptr && session_.can_assign(calls_);
 }
 
 /// Queues the call in the order of call numbers, so that a resent call is sent before any newer call (S61).
@@ -202,17 +231,9 @@ void CallDispatcher::enqueue(PendingCall& call) {
   if (const auto* receive = request.as<node::ReceiveRequest>(); receive != nullptr && receive->is_prolonged)
     call.send_by = clock_.steady() + limits::timeout_default;
   const bool lacks_sequence = !call.has_sequence && needs_sequence(request);
-  // The session of a forwarding peer belongs to the node's owner (principal 0), so calls that the peer
-  // forwards for other users cannot use it.
-  const bool has_session =
-      config_.uses_session && request.origin.principal == PrincipalId() && !is_for_own_memory(request);
+  const bool has_session = can_use_session(request);
   call.is_unrepeatable = lacks_sequence && !has_session;
-  auto& queue = lacks_sequence && has_session ? unsequenced_ : sendable_;
-  if (queue.empty() || queue.back() < call.number) {
-    queue.push_back(call.number);  // `insert` would allocate a block whenever the queue is empty.
-  } else {
-    queue.insert(std::ranges::lower_bound(queue, call.number), call.number);
-  }
+  insert_in_order(lacks_sequence && has_session ? unsequenced_ : sendable_, call.number);
   next_expiry_ = std::min(next_expiry_, expires_at(call));
   timer_.fire_by(next_expiry_);
 }
@@ -286,6 +307,8 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   queue.pop_front();
   if (call == nullptr) return;
   PEERQ_ASSERT(!call->sent && !call->is_abandoned);
+  if (&queue == &sendable_ && !call->sent_before && must_join_session(*call->request, call->number))
+    return insert_in_order(unsequenced_, call->number);
   if (config_.forwards && backoff_.defer(*call, clock_.steady()))
     return timer_.fire_by(backoff_.next_deadline());
   if (is_paced(*call) && !call->sent_before) {
@@ -358,8 +381,9 @@ void CallDispatcher::begin_direct(std::function<bool(const engine::Send&)> accep
 const PendingCall* CallDispatcher::add_direct(const node::RequestPointer& request) {
   PEERQ_ASSERT(is_direct_);
   const bool lacks_sequence = needs_sequence(*request);
-  const bool takes_sequence = lacks_sequence && !is_for_own_memory(*request);
-  if (has_unsent() || (takes_sequence && !session_.can_assign(calls_))) return nullptr;
+  if (has_unsent()) return nullptr;
+  const bool takes_sequence = lacks_sequence ? !is_for_own_memory(*request) : must_join_session(*request, 0);
+  if (takes_sequence && !session_.can_assign(calls_)) return nullptr;
   if (calls_.send_count() >= linger_behind_min && is_worth_coalescing(*request)) return nullptr;
   PendingCall& call = calls_.add(request);
   call.is_unrepeatable = lacks_sequence && !takes_sequence;
@@ -656,7 +680,7 @@ ClientSession::Requests CallDispatcher::maybe_open_session() {
 
 /// Calls that need a session are never sent without one, so they fail if the server refuses to open the
 /// session. If the server did not answer, they stay queued until a later attempt opens a session or their
-/// deadlines pass.
+/// deadlines pass. A delete that has only waited for its turn goes on without a session.
 bool CallDispatcher::on_session_reply(SessionId id, const Error& error, node::Done& done) {
   const auto result = session_.on_reply(id, error);
   if (!result) return false;
@@ -666,7 +690,12 @@ bool CallDispatcher::on_session_reply(SessionId id, const Error& error, node::Do
   if (code == errc::ok || is_unanswered) return true;
   for (const std::uint64_t number : std::exchange(unsequenced_, {})) {
     PendingCall* const call = calls_.find(number);
-    if (call != nullptr && !call->is_abandoned) calls_.fail(*call, *result, done);
+    if (call == nullptr || call->is_abandoned) continue;
+    if (needs_sequence(*call->request)) {
+      calls_.fail(*call, *result, done);
+    } else {
+      enqueue(*call);
+    }
   }
   return true;
 }

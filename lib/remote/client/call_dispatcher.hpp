@@ -261,6 +261,8 @@ class CallDispatcher {
   void take_front(std::deque<std::uint64_t>& queue, const ClientLink& link, CallBatch& batch,
                   node::Done& done);
   bool is_for_own_memory(const node::Request& request) const noexcept;
+  bool can_use_session(const node::Request& request) const noexcept;
+  bool must_join_session(const node::Request& request, std::uint64_t number);
   void give_attempt_id(PendingCall& call);
   void give_sequence(PendingCall& call);
   void mark_attempt(PendingCall& call);
@@ -290,6 +292,10 @@ class CallDispatcher {
   CallTable calls_;
   CallCoalescer coalescer_{calls_};
   ClientSession session_{config_.spread_shard != ShardId()};
+  /// From this time on, the data shard may have ended the session for lack of use.
+  SteadyTime pause_begins_at_;
+  /// The first call that used the session after such a pause. Its answer shows whether the session has ended.
+  std::uint64_t first_after_pause_ = 0;
   ForwardBackoff backoff_{config_.spread_shard != ShardId(),
                           config_.forwards ? config_.entropy->number() : 0};
   PartAvoidance avoidance_;

@@ -314,6 +314,58 @@ TEST_CASE("call dispatcher: sends wait for a session, and keep order and sequenc
   CHECK(fixture.done.empty());
 }
 
+TEST_CASE("call dispatcher: a delete waits with a send that waits for a session (S61)") {
+  DispatcherFixture fixture;
+  fixture.add<node::SettleRequest>();
+  const auto send = fixture.add<node::SendRequest>();
+  const auto erase = fixture.add<node::SettleRequest>();
+  fixture.add<node::ReceiveRequest>();
+  REQUIRE(fixture.send() == CallNumbers{1, 4});
+  SECTION("and follows it") {
+    fixture.open_session();
+    CHECK(fixture.send() == CallNumbers{2, 3});
+  }
+  SECTION("and needs no session once the send has failed for lack of one") {
+    fixture.open_session(errc::limit_exceeded);
+    CHECK(send->error == errc::limit_exceeded);
+    CHECK(fixture.send() == CallNumbers{3});
+    CHECK(erase->origin == engine::Origin());
+  }
+}
+
+TEST_CASE("call dispatcher: a delete is refused with a send whose session has ended in a pause (S61)") {
+  DispatcherFixture fixture;
+  const auto add_send = [&] {
+    const auto send = std::make_shared<node::SendRequest>();
+    send->shard = data_shard;
+    fixture.dispatcher.add(send);
+    return send;
+  };
+  add_send();
+  fixture.open_session();
+  REQUIRE(fixture.send() == CallNumbers{1});
+  fixture.reject(1, errc::queue_full);
+  SECTION("after a pause") {
+    fixture.clock.advance_to(fixture.clock.steady() + limits::session_idle_default);
+    const auto send = add_send();
+    const auto erase = fixture.add<node::SettleRequest>();
+    REQUIRE(fixture.send() == CallNumbers{2, 3});
+    REQUIRE(erase->origin.session == send->origin.session);
+    fixture.reject(2, errc::session_expired);
+    fixture.reject(3, errc::session_expired);
+    CHECK(fixture.send().empty());
+    fixture.open_session();
+    CHECK(fixture.send() == CallNumbers{2, 3});
+  }
+  SECTION("otherwise it needs no sequence number") {
+    fixture.clock.advance_to(fixture.clock.steady() + 1s);
+    add_send();
+    const auto erase = fixture.add<node::SettleRequest>();
+    CHECK(fixture.send() == CallNumbers{2, 3});
+    CHECK(erase->origin == engine::Origin());
+  }
+}
+
 TEST_CASE("call dispatcher: calls fail if the server refuses the session, and wait if it does not answer") {
   DispatcherFixture fixture;
   const auto send = fixture.add<node::SendRequest>();

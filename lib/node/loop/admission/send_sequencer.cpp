@@ -17,7 +17,11 @@ SendSequencer::SendSequencer(const ShardRunner& shard, const ForwardQueue& forwa
 }
 
 bool SendSequencer::intercept_send(const RequestPointer& request) {
-  if (!sends_messages(*request)) return false;
+  if (!sends_messages(*request)) {
+    if (!must_wait(*request)) return false;
+    hold(request);
+    return true;
+  }
   if (request->forwarded_on != nullptr && request->forwarded_on->is_broken) {
     context_.results.finish(request, errc::no_quorum);
   } else if (must_wait(*request)) {
@@ -30,10 +34,10 @@ bool SendSequencer::intercept_send(const RequestPointer& request) {
 }
 
 /// If older requests are still held in the send's buffer, the send must wait behind them, even if the next
-/// step is going to release them.
+/// step is going to release them. So must a caller's settlement, whose job's result may be among them.
 bool SendSequencer::must_wait(const Request& request) {
-  if (!sends_messages(request)) return false;
   const ReorderBuffer& buffer = buffer_of(request);
+  if (!sends_messages(request)) return request.kind == Kind::settle && request.caller != 0 && !buffer.empty();
   const bool may_overtake =
       returned_on_detour_ != 0 && &buffer == &own_ && request.origin.session == SessionId();
   return !buffer.empty() || is_closed(buffer) || may_overtake;

@@ -18,7 +18,8 @@
 //   applies to a single node.
 // - This peer has stepped down, and older sends are unfinished. A send that this peer proposed may yet have
 //   to be resent, and a send that it relayed may still be in flight.
-// Each case ends by itself, at the latest when the deadlines of the older sends pass.
+// Each case ends by itself, at the latest when the deadlines of the older sends pass. A settlement waits
+// behind the sends that are held.
 //
 // The sequencer has a second use, for `interval` and `memory` queues: it holds a request until this peer's
 // replica of the catalog knows the request's queue and user (S82).
@@ -43,7 +44,8 @@ class SendSequencer {
   /// **Thread** any. All other methods run on the shard's strand.
   bool is_active_leader() const noexcept { return is_active_leader_.load(std::memory_order_relaxed); }
 
-  /// If the arriving request is a send that must not proceed now, holds or refuses it and returns true.
+  /// If the arriving request is a send or settlement that must not proceed now, holds or refuses it and
+  /// returns true.
   bool intercept(const RequestPointer& request) {
     // A shard that is not replicated never changes its leader, so only a seal makes its sends wait.
     return (shard_.replica.group != nullptr || pauses_ != 0) && intercept_send(request);

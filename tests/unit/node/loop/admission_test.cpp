@@ -249,6 +249,20 @@ TEST_CASE("a new leader's sequencer holds sends until it is active, then release
   CHECK_FALSE(sequencer.intercept(RoutedShards::send()));
 }
 
+TEST_CASE("the sequencer keeps a delete behind the sends that it holds (S61)") {
+  RoutedShards test;
+  SendSequencer& sequencer = test.at_data.sequencer;
+  const std::vector<RequestPointer> calls{RoutedShards::send(), std::make_shared<SettleRequest>()};
+  calls[1]->caller = 1;
+  sequencer.pause();
+  CHECK_FALSE(sequencer.intercept(calls[1]));
+  CHECK(sequencer.intercept(calls[0]));
+  CHECK(sequencer.intercept(calls[1]));
+  sequencer.resume();
+  CHECK(sequencer.take_released() == calls);
+  CHECK_FALSE(sequencer.intercept(calls[1]));
+}
+
 TEST_CASE("the sequencer holds no more than max_waiting_bytes, except for blocked callers") {
   RoutedShards test;
   test.data.context.max_waiting_bytes = 100;
