@@ -1,27 +1,10 @@
 # Joins sources into translation units (a unity build), so that each unit parses the headers and instantiates
 # their templates once. Large units need the least processor time. Small ones need less memory, keep more
-# cores busy, and are quicker to compile again.
-include(ProcessorCount)
+# cores busy, and are quicker to compile again. A unit can hide a missing include, so every machine gets the
+# same units, and only the number of compilers differs.
 
-# The cores that a build may use. A container's quota counts too, although it hides no core.
-function(peerq_available_cores variable)
-  ProcessorCount(cores)
-  if(EXISTS /sys/fs/cgroup/cpu.max)
-    file(STRINGS /sys/fs/cgroup/cpu.max limit)
-    if(limit MATCHES "^([0-9]+) ([0-9]+)$")
-      math(EXPR quota "(${CMAKE_MATCH_1} + ${CMAKE_MATCH_2} - 1) / ${CMAKE_MATCH_2}")
-      if(quota LESS cores)
-        set(cores ${quota})
-      endif()
-    endif()
-  endif()
-  if("$ENV{CMAKE_BUILD_PARALLEL_LEVEL}" MATCHES "^[1-9][0-9]*$")
-    set(cores $ENV{CMAKE_BUILD_PARALLEL_LEVEL})
-  elseif(cores EQUAL 0) # unknown
-    set(cores 1)
-  endif()
-  set(${variable} ${cores} PARENT_SCOPE)
-endfunction()
+# The default size of a unit is the largest with which a compiler stays within this much memory.
+set(peerq_compiler_mib 2000)
 
 function(peerq_available_mib variable)
   cmake_host_system_information(RESULT mib QUERY TOTAL_PHYSICAL_MEMORY)
@@ -37,58 +20,12 @@ function(peerq_available_mib variable)
   set(${variable} ${mib} PARENT_SCOPE)
 endfunction()
 
-# The memory that a compiler needs for the headers, and for each source.
-set(peerq_compiler_mib 900)
-set(peerq_source_mib 13)
-
-# peerq_default_unit_size(<variable> <cores> <MiB>): the largest size that gives each core a part of the
-# library, and fits into the core's share of the memory. It is chosen when a tree is first configured.
-function(peerq_default_unit_size variable cores mib)
-  set(library_sources 400)
-  set(smallest 24) # below this, most of a unit's time goes to the headers
-  set(largest 200)
-  math(EXPR size "${library_sources} / ${cores}")
-  math(EXPR fitting "(${mib} / ${cores} - ${peerq_compiler_mib}) / ${peerq_source_mib}")
-  foreach(bound ${fitting} ${largest})
-    if(size GREATER bound)
-      set(size ${bound})
-    endif()
-  endforeach()
-  if(size LESS smallest)
-    set(size ${smallest})
-  endif()
-  set(${variable} ${size} PARENT_SCOPE)
-endfunction()
-
-# The memory that one compiler may use with the chosen size of units.
-function(peerq_mib_per_compiler variable)
-  set(sources ${PEERQ_UNITY_SIZE})
-  if(PEERQ_UNITY STREQUAL "none")
-    set(sources 1)
-  elseif(sources GREATER 270) # no list is longer
-    set(sources 270)
-  endif()
-  math(EXPR mib "${peerq_compiler_mib} + ${sources} * ${peerq_source_mib}")
-  set(${variable} ${mib} PARENT_SCOPE)
-endfunction()
-
-# g++ spends a tenth of its time on garbage collection, which it starts at twice the minimum size of its heap.
-# This postpones that until it has used most of the memory that is planned for it. The code stays the same.
+# g++ collects its garbage whenever its heap has doubled, which takes a tenth of its time and can exceed the
+# planned memory. This makes it begin later, and then collect more often. The code stays the same.
 function(peerq_postpone_garbage_collection target)
-  peerq_mib_per_compiler(mib)
-  math(EXPR heap_kib "${mib} * 400")
+  math(EXPR heap_kib "${peerq_compiler_mib} * 620")
   target_compile_options(${target} PRIVATE
-    $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=${heap_kib}>)
-endfunction()
-
-# The number of compilers that fit into this much memory.
-function(peerq_compilers_in variable mib)
-  peerq_mib_per_compiler(each)
-  math(EXPR compilers "${mib} / ${each}")
-  if(compilers EQUAL 0)
-    set(compilers 1)
-  endif()
-  set(${variable} ${compilers} PARENT_SCOPE)
+    "$<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=${heap_kib};--param=ggc-min-expand=15>")
 endfunction()
 
 function(peerq_add_job_pool compilers)
@@ -102,23 +39,22 @@ endfunction()
 # Keeps Ninja from starting more of peerq's compilers than the memory holds, whatever its number of jobs.
 # All projects of a build share one list of pools, which a parent may still set. So peerq adds its pool last.
 function(peerq_limit_compilers mib)
-  peerq_compilers_in(compilers ${mib})
+  math(EXPR compilers "${mib} / ${peerq_compiler_mib}")
+  if(compilers EQUAL 0)
+    set(compilers 1)
+  endif()
   cmake_language(EVAL CODE
     "cmake_language(DEFER DIRECTORY [[${CMAKE_SOURCE_DIR}]] CALL peerq_add_job_pool ${compilers})")
   set(CMAKE_JOB_POOL_COMPILE peerq_compilers PARENT_SCOPE)
 endfunction()
 
-peerq_available_cores(peerq_cores)
-peerq_available_mib(peerq_mib)
-peerq_default_unit_size(peerq_unit_size ${peerq_cores} ${peerq_mib})
-
 set(PEERQ_UNITY all CACHE STRING "Sources that are compiled in groups: all, tests or none")
-set(PEERQ_UNITY_SIZE ${peerq_unit_size} CACHE STRING
-  "The most library sources in a group; programs get a third as many")
+set(PEERQ_UNITY_SIZE 54 CACHE STRING "The most library sources in a group; programs get half as many")
 option(PEERQ_SPLIT_EDITED "Take a source out of its group when it is edited" OFF)
 set(PEERQ_EDITED_SOURCES "" CACHE STRING "The sources that PEERQ_SPLIT_EDITED has taken out, newest first")
 
 if(NOT CMAKE_JOB_POOL_COMPILE)
+  peerq_available_mib(peerq_mib)
   peerq_limit_compilers(${peerq_mib})
 endif()
 
@@ -215,7 +151,7 @@ endfunction()
 function(peerq_add_program_units target list)
   set(files ${${list}})
   if(NOT PEERQ_UNITY STREQUAL "none")
-    math(EXPR size "(${PEERQ_UNITY_SIZE} + 2) / 3")
+    math(EXPR size "(${PEERQ_UNITY_SIZE} + 1) / 2")
     peerq_join_sources(files ${target}_${list} ${size} ${files})
   endif()
   target_sources(${target} PRIVATE ${files})

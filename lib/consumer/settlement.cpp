@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include "api/queue/given_up.hpp"
 #include "api/queue/settle.hpp"
 #include "consumer/failed_jobs.hpp"
 #include "consumer/leases.hpp"

@@ -19,7 +19,7 @@ set(name "${PEERQ_TEST_PREFIX}house: ./run installs or lists what other systems 
 add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/systems.sh" "${PROJECT_SOURCE_DIR}")
 set_tests_properties("${name}" PROPERTIES LABELS house TIMEOUT 300)
 
-set(name "${PEERQ_TEST_PREFIX}house: units follow the machine, and an edited source leaves its unit")
+set(name "${PEERQ_TEST_PREFIX}house: every machine has the same units, which an edited source leaves")
 add_test(NAME "${name}"
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/units.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_CXX_COMPILER}")
 set_tests_properties("${name}" PROPERTIES LABELS house TIMEOUT 300)

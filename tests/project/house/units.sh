@@ -23,14 +23,12 @@ cat >CMakeLists.txt <<'TEXT'
 cmake_minimum_required(VERSION 4.4)
 project(small CXX)
 include("${UNITS}")
+if(DEFINED MIB)
+  peerq_limit_compilers(${MIB})
+endif()
 add_library(small STATIC)
 file(GLOB part *.cpp)
 peerq_add_units(small part)
-if(DEFINED CORES)
-  peerq_default_unit_size(PEERQ_UNITY_SIZE ${CORES} ${MIB})
-  peerq_compilers_in(compilers ${MIB})
-  message("plan ${PEERQ_UNITY_SIZE} ${compilers}")
-endif()
 TEXT
 for name in a b c d e f g h i j k l; do echo "int $name() { return 0; }" >$name.cpp; done
 
@@ -105,20 +103,23 @@ for line in 'set_property(GLOBAL PROPERTY JOB_POOLS link=1)' 'set(CMAKE_JOB_POOL
   check "a parent ends with $line" "link peerq_compilers" "$(with_parent "" "$line")"
 done
 
-size() {
+# units_for CORES: the text of all units of a tree that is configured for that many jobs.
+units_for() {
   rm -r build
-  configure "$@" >/dev/null
-  sed -n 's/^PEERQ_UNITY_SIZE:STRING=//p' build/CMakeCache.txt
+  CMAKE_BUILD_PARALLEL_LEVEL=$1 configure >/dev/null
+  tail -n +1 build/Unity/*.cxx
 }
-export CMAKE_BUILD_PARALLEL_LEVEL=64
-check "the size follows the jobs of the build" 24 "$(size)"
-check "an explicit size wins" 300 "$(size -DPEERQ_UNITY_SIZE=300)"
+for number in $(seq 100); do : >"more_$number.cpp"; done
+units=$(units_for 2)
+check "112 sources" "part_0.cxx part_1.cxx part_2.cxx" "$(ls build/Unity | xargs)"
+for cores in 8 12 32; do check "the units for $cores cores" "$units" "$(units_for $cores)"; done
 
-plan() { configure "-DCORES=$1" "-DMIB=$2" | sed -n 's/^plan //p'; }
-check "two cores" "200 6" "$(plan 2 24000)"
-check "eight cores" "50 20" "$(plan 8 32000)"
-check "two cores with little memory" "84 2" "$(plan 2 4000)"
-check "more cores than memory" "24 6" "$(plan 64 8000)"
-check "hardly any memory" "24 1" "$(plan 2 500)"
+compilers_in() {
+  configure -DCMAKE_JOB_POOL_COMPILE=peerq_compilers "-DMIB=$1" >/dev/null
+  sed -n 's/^ *depth = //p' build/CMakeFiles/rules.ninja
+}
+check "the compilers follow the memory" 12 "$(compilers_in 24000)"
+check "little memory" 2 "$(compilers_in 4000)"
+check "hardly any memory" 1 "$(compilers_in 500)"
 
 [ $failures -eq 0 ]
