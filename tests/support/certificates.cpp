@@ -45,8 +45,11 @@ X509* make_certificate(EVP_PKEY* key, X509* issuer, EVP_PKEY* issuer_key, const 
   X509_gmtime_adj(X509_getm_notBefore(certificate), -wishes.age_days * day);
   X509_gmtime_adj(X509_getm_notAfter(certificate), wishes.is_expired ? -day : day);
   X509_set_pubkey(certificate, key);
-  X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
+  X509_NAME* const subject = X509_NAME_new();
+  X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8,
                              reinterpret_cast<const unsigned char*>(wishes.common_name.c_str()), -1, -1, 0);
+  X509_set_subject_name(certificate, subject);
+  X509_NAME_free(subject);
   if (issuer == nullptr) issuer = certificate;
   X509_set_issuer_name(certificate, X509_get_subject_name(issuer));
   add_extension(certificate, issuer, NID_basic_constraints, is_authority ? "critical,CA:TRUE" : "CA:FALSE");

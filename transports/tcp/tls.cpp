@@ -150,7 +150,7 @@ bool announce_host(SSL* ssl, const std::string& host) {
 bool expect_host(SSL* ssl, const std::string& host) {
   if (parse_ip(host)) return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1;
   SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-  return SSL_set1_host(ssl, host.c_str()) == 1;
+  return X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), host.c_str(), host.size()) == 1;
 }
 
 std::shared_ptr<SSL_CTX> create_tls_context() {

@@ -59,7 +59,7 @@ std::string certificate_time_text(const ASN1_TIME* time) {
 
 Result<void> check_has_begun(const std::string& path, const X509* certificate) {
   const ASN1_TIME* const from = X509_get0_notBefore(certificate);
-  if (X509_cmp_current_time(from) <= 0) return {};
+  if (!os::is_in_future(from)) return {};
   return credentials_error(
       path,
       fmt::format("is not valid before {}; check the clock of this machine and of the one that wrote it",
@@ -69,7 +69,7 @@ Result<void> check_has_begun(const std::string& path, const X509* certificate) {
 Result<void> check_authority_valid_now(const std::string& path, const ClusterCertificates& parts) {
   if (auto begun = check_has_begun(path, parts.authority.get()); !begun) return begun;
   const ASN1_TIME* const until = X509_get0_notAfter(parts.authority.get());
-  if (X509_cmp_current_time(until) >= 0) return {};
+  if (os::is_in_future(until)) return {};
   return credentials_error(
       path, fmt::format(
                 "expired at {}; its authority cannot be renewed, so check the clock or change to a new file",

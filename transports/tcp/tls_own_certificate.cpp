@@ -4,6 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include "os/net/tls_cluster_certificate.hpp"
 #include "os/net/tls_exit.hpp"
 #include "tls.hpp"
 
@@ -38,7 +39,7 @@ Error fault_of_own_certificate(SSL_CTX* context, port::CertificateRole role) {
                     "extendedKeyUsage=serverAuth,clientAuth and keyUsage=digitalSignature",
                     is_client ? "client" : "server")};
   }
-  if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
+  if (!os::is_in_future(X509_get0_notAfter(certificate)))
     return {errc::invalid_argument, "has expired; renew it, or correct this machine's clock"};
   const int result = verify_own_chain(context, purpose);
   if (result == X509_V_OK) return {};

@@ -6,6 +6,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include <ctime>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -18,6 +19,8 @@ namespace peerq::os {
 using BioPointer = std::unique_ptr<BIO, OpenSslDeleter<BIO_free>>;
 using CertificatePointer = std::unique_ptr<X509, OpenSslDeleter<X509_free>>;
 using KeyPointer = std::unique_ptr<EVP_PKEY, OpenSslDeleter<EVP_PKEY_free>>;
+
+inline bool is_in_future(const ASN1_TIME* time) { return ASN1_TIME_cmp_time_t(time, std::time(nullptr)) > 0; }
 
 /// The decoded PEM blocks of a `CredentialsFile`.
 struct ClusterCertificates {
@@ -82,8 +85,8 @@ inline std::string_view obstacle_to_reload(const X509* current, const X509* next
   if (!is_cluster_certificate(current)) return {};
   if (X509_issuer_name_cmp(current, next) != 0)
     return "now belongs to another cluster; put the previous file back, and use --renew to renew it";
-  if (X509_cmp_current_time(X509_get0_notAfter(next)) < 0) return "has an expired certificate";
-  if (X509_cmp_current_time(X509_get0_notBefore(next)) > 0) return "has a certificate that is not valid yet";
+  if (!is_in_future(X509_get0_notAfter(next))) return "has an expired certificate";
+  if (is_in_future(X509_get0_notBefore(next))) return "has a certificate that is not valid yet";
   const AlternativeNames needed = alternative_names_of(current);
   const AlternativeNames offered = alternative_names_of(next);
   for (int i = 0; i < sk_GENERAL_NAME_num(needed.get()); ++i) {

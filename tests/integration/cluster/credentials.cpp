@@ -155,8 +155,8 @@ bool differ_only_in_period(const Certificate& a, const Certificate& b) {
                  EVP_PKEY_eq(X509_get0_pubkey(a.get()), X509_get0_pubkey(b.get())) == 1 &&
                  X509_get_ext_count(a.get()) == X509_get_ext_count(b.get());
   for (int i = 0; is_same && i < X509_get_ext_count(a.get()); ++i) {
-    X509_EXTENSION* const of_a = X509_get_ext(a.get(), i);
-    X509_EXTENSION* const of_b = X509_get_ext(b.get(), i);
+    auto* const of_a = X509_get_ext(a.get(), i);
+    auto* const of_b = X509_get_ext(b.get(), i);
     is_same = X509_EXTENSION_get_critical(of_a) == X509_EXTENSION_get_critical(of_b) &&
               ASN1_STRING_cmp(X509_EXTENSION_get_data(of_a), X509_EXTENSION_get_data(of_b)) == 0;
   }
