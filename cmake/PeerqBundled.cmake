@@ -22,14 +22,14 @@ foreach(variable PEERQ_LMDB_SOURCE PEERQ_RAFT_SOURCE)
   endif()
 endforeach()
 
-# The hashes are those of Debian's upstream archives. tests/release/platforms/debian_sources.sh names the same
-# releases.
+peerq_lmdb_versions()
 set(peerq_LMDB_name LMDB)
-set(peerq_LMDB_release 0.9.31)
+set(peerq_LMDB_release 0.9.36)
 set(peerq_LMDB_url
-  https://git.openldap.org/openldap/openldap/-/archive/LMDB_0.9.31/openldap-LMDB_0.9.31.tar.gz)
-set(peerq_LMDB_sha256 d35d4f6f46313d62fd342c9dcbf574432919ce5e802d2b6cbe2ebd549821e5c4)
-set(peerq_LMDB_alternative "install LMDB 0.9.24 or a later 0.9 release")
+  https://git.openldap.org/openldap/openldap/-/archive/LMDB_0.9.36/openldap-LMDB_0.9.36.tar.gz)
+set(peerq_LMDB_sha256 90a595ea500074af61b213464452d8d212405261094667a686357467ae7b57b9)
+set(peerq_LMDB_range ${lmdb_min}...${lmdb_tested_max}) # a later one works, but returns no disk space
+set(peerq_LMDB_alternative "install an LMDB from ${lmdb_min} to ${lmdb_tested_max}")
 
 set(peerq_RAFT_name libraft)
 set(peerq_RAFT_release 0.22.1)
@@ -84,7 +84,7 @@ function(peerq_choose_library package)
   set(reason "PEERQ_BUNDLE_${id} is on")
   if(NOT PEERQ_BUNDLE_${id})
     set(${package}_UNSUPPORTED "")
-    find_package(${package} MODULE QUIET)
+    find_package(${package} ${peerq_${id}_range} MODULE QUIET)
     if(${package}_FOUND)
       message(STATUS "peerq uses the system's ${name} ${${id}_VERSION}: ${${id}_LIBRARY}")
       set(PEERQ_${id}_IS_BUNDLED FALSE PARENT_SCOPE)

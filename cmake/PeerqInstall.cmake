@@ -50,6 +50,7 @@ install(FILES
   "${PROJECT_SOURCE_DIR}/cmake/FindSodium.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/PeerqCapnProtoQuirk.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/PeerqVersions.cmake"
+  "${PROJECT_SOURCE_DIR}/lib/adapters/storage/lmdb/lmdb_version.hpp"
   DESTINATION "${config_dir}" COMPONENT development)
 install(FILES "${PROJECT_SOURCE_DIR}/cmake/tsan.supp" DESTINATION "${CMAKE_INSTALL_DATADIR}/peerq"
   COMPONENT development)

@@ -15,15 +15,29 @@ function(peerq_header_version header prefix last_part result)
   set(${result} "${numbers}" PARENT_SCOPE)
 endfunction()
 
-# peerq reads LMDB's files itself. The development branches have another lock file, and 1.0 also has another
-# page format. The same check at run time: lib/adapters/storage/lmdb/lmdb_version.cpp.
+# Sets lmdb_min, lmdb_tested_max and lmdb_development to the versions in the header of the check at run time,
+# which is installed beside this file.
+function(peerq_lmdb_versions)
+  set(here "${CMAKE_CURRENT_FUNCTION_LIST_DIR}")
+  set(header "${here}/lmdb_version.hpp")
+  if(NOT EXISTS "${header}")
+    set(header "${here}/../lib/adapters/storage/lmdb/lmdb_version.hpp")
+  endif()
+  file(STRINGS "${header}" lines REGEX "int lmdb_patch_")
+  foreach(name min tested_max development)
+    string(REGEX MATCH "lmdb_patch_${name} = ([0-9]+)" line "${lines}")
+    set(lmdb_${name} "0.9.${CMAKE_MATCH_1}" PARENT_SCOPE)
+  endforeach()
+endfunction()
+
 function(peerq_check_lmdb header version problem)
   peerq_header_version("${header}" MDB PATCH found)
+  peerq_lmdb_versions()
   set(${version} "${found}" PARENT_SCOPE)
   set(${problem} "" PARENT_SCOPE)
-  if(found VERSION_LESS 0.9.24 OR found VERSION_GREATER_EQUAL 0.9.70)
-    set(${problem} "LMDB ${found} (${header}) is not supported: peerq needs 0.9.24 or a later 0.9 release, \
-and not the development branches 0.9.70 and 0.9.90" PARENT_SCOPE)
+  if(found VERSION_LESS lmdb_min OR found VERSION_GREATER_EQUAL lmdb_development)
+    set(${problem} "LMDB ${found} (${header}) is not supported: peerq needs ${lmdb_min} or a later 0.9 \
+release, and not the development branches 0.9.70 and 0.9.90" PARENT_SCOPE)
   endif()
 endfunction()
 

@@ -6,14 +6,14 @@ package_kinds="archive debs tool image wheel"
 c_library=lib/bindings/c/libpeerq_c.so.1
 
 # configure_bundled PRESET: from now on, the preset's tree has the LMDB and libraft of the packages. Their
-# sources come from apt's Debian archive. Without one, CMake downloads the same files from their authors.
+# sources come from apt's Debian archive. Without one, CMake downloads them from their authors.
 configure_bundled() (
   mkdir -p "$builds"
   pinned=$(cd "$builds" && pwd)/pinned_sources
   if [ -z "${PEERQ_LMDB_SOURCE:-}" ] || [ -z "${PEERQ_RAFT_SOURCE:-}" ]; then
     if [ -n "$(apt-get indextargets 'Origin: Debian' 'Label: Debian')" ]; then
       logged "$pinned.log" flock "$pinned.lock" "$root/tests/release/platforms/debian_sources.sh" "$pinned"
-      export PEERQ_LMDB_SOURCE="${PEERQ_LMDB_SOURCE:-$pinned/lmdb.tar.gz}"
+      export PEERQ_LMDB_SOURCE="${PEERQ_LMDB_SOURCE:-$pinned/lmdb}"
       export PEERQ_RAFT_SOURCE="${PEERQ_RAFT_SOURCE:-$pinned/raft.tar.gz}"
     fi
   fi
@@ -76,7 +76,8 @@ licence_texts() {
   for text in "$1"/bundled/licenses/*/*; do
     [ -f "$text" ] || continue
     library=$(basename "${text%/*}")
-    release=$(sed -n "s/^set(peerq_${library}_release \(.*\))/\1/Ip" "$root/cmake/PeerqBundled.cmake")
+    release=$(grep -rhE --include="$library.h" '^#define \w+_VERSION_(MAJOR|MINOR|PATCH|RELEASE)\s' \
+      "$1/bundled/$library" | awk '{ print $3 }' | paste -sd .)
     heading "$library $release, ${text##*/}"
     cat "$text"
   done

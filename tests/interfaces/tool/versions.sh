@@ -57,15 +57,15 @@ lmdb() {
     [ ! -e data ] || fail "a directory was created with LMDB $version"
   done
   create_data
-  for version in 0.9.24 0.9.35 0.9.69; do
+  for version in 0.9.24 0.9.36 0.9.69; do
     accepted configure_with_lmdb $(echo $version | tr . ' ')
     accepted with_lmdb $version -d data queue create orders
   done
   # A release that is newer than the tested ones works, but its files are not compacted.
-  create_data env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB=0.9.35
+  create_data env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB=0.9.36
   ! grep 'compaction is tested' log || fail "a warning with a tested LMDB"
-  create_data env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB=0.9.69
-  grep -q 'compaction is tested.*0.9.69' log || fail "no warning: $(cat log)"
+  create_data env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB=0.9.37
+  grep -q 'compaction is tested.*0.9.37' log || fail "no warning: $(cat log)"
   accepted "$tool" backup data copy
   refused "LMDB 1.0.0" with_lmdb 1.0.0 -d data queue list
   refused "LMDB 1.0.0" with_lmdb 1.0.0 backup data second

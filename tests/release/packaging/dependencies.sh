@@ -79,12 +79,15 @@ requires() {
 }
 
 choice() {
-  fitting=$(system fitting 0.9.33 0.22.1)
+  fitting=$(system fitting 0.9.36 0.22.1)
   accepted configure $folders $fitting
-  says "system's LMDB 0.9.33" "system's libraft 0.22.1"
+  says "system's LMDB 0.9.36" "system's libraft 0.22.1"
   requires "lmdb raft"
   accepted configure $folders $fitting -DPEERQ_BUNDLE_LMDB=ON
   says "own LMDB, because PEERQ_BUNDLE_LMDB is on" "system's libraft"
+  requires raft
+  accepted configure $folders $(system untested 0.9.37 0.22.1)
+  says "own LMDB, because LMDB 0.9.37 is newer than 0.9.36, .* returns disk space" "system's libraft"
   requires raft
   accepted configure $folders $(system unfit 1.0.0 0.22.0)
   says "own LMDB, because LMDB 1.0.0 .* not supported" "own libraft, because libraft 0.22.0 .* not supported"
@@ -181,13 +184,13 @@ major_versions() {
 
 installed() {
   mkdir project
-  printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(user CXX)' 'find_package(peerq REQUIRED)' \
+  printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' 'project(user CXX)' 'find_package(peerq REQUIRED)' \
     >project/CMakeLists.txt
   user() {
     cmake -G Ninja -S project -B build -U 'CMAKE_DISABLE_FIND_*' \
       "-DCMAKE_PREFIX_PATH=$build_dir/packaging/prefix_static" "$@"
   }
-  accepted user $(without Boost)
+  accepted user $(without Boost fmt)
   refused user $(without Sodium)
   says "-DSodium_ROOT=PATH\."
   for package in LMDB Raft; do

@@ -1,15 +1,15 @@
 #!/bin/sh
-# Gets the pinned releases of LMDB and libraft from Debian's source packages, in place of the download.
+# Gets LMDB and libraft from Debian's source packages, in place of the download.
 # Usage: debian_sources.sh DIR
-# Leaves the archives DIR/lmdb.tar.gz and DIR/raft.tar.gz, and the folders DIR/lmdb and DIR/raft. Uses the
-# Debian archive that apt is configured for, with package lists of its own. Needs no root.
+# Leaves the folders DIR/lmdb and DIR/raft, and libraft's archive DIR/raft.tar.gz, which is the pinned one.
+# Uses the Debian archive that apt is configured for, with package lists of its own. Needs no root.
 set -eu
 [ $# -eq 1 ] || { echo "usage: debian_sources.sh DIR" >&2; exit 2; }
 mkdir -p "$1"
 cd "$1"
-if [ -f lmdb.tar.gz ] && [ -d lmdb ] && [ -f raft.tar.gz ] && [ -d raft ]; then exit 0; fi
+if [ -d lmdb ] && [ -f raft.tar.gz ] && [ -d raft ]; then exit 0; fi
 
-suite=trixie # Debian 13 has both releases of cmake/PeerqBundled.cmake
+suite=trixie
 archive=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | head -n 1)
 if [ -z "$archive" ]; then
   echo "debian_sources.sh: apt knows no Debian archive; this needs Debian, after apt-get update" >&2
@@ -33,5 +33,5 @@ for release in lmdb_0.9.31 raft_0.22.1; do
   tar -xzf "$apt/$release.orig.tar.gz" -C "$apt/$name" --strip-components=1 --no-same-owner
   rm -rf "$name"
   mv "$apt/$name" "$name"
-  mv "$apt/$release.orig.tar.gz" "$name.tar.gz"
 done
+mv "$apt"/raft_*.orig.tar.gz raft.tar.gz

@@ -132,8 +132,7 @@ hide_libraries
 commit_sources
 write_project
 # Between them, the two builds take each form of source. A file:// URL takes the path of the download.
-try static "-DPEERQ_LMDB_SOURCE=$work/sources/lmdb.tar.gz" \
-  "-DPEERQ_RAFT_SOURCE=file://$work/sources/raft.tar.gz"
+try static "-DPEERQ_LMDB_SOURCE=$work/sources/lmdb" "-DPEERQ_RAFT_SOURCE=file://$work/sources/raft.tar.gz"
 try shared "-DPEERQ_LMDB_SOURCE=$work/sources/lmdb" "-DPEERQ_RAFT_SOURCE=$work/sources/raft" \
   -DBUILD_SHARED_LIBS=ON -DPEERQ_WITH_TCP=OFF -DPEERQ_WITH_TESTKIT=ON
 echo "without_libraries: all held"

@@ -5,17 +5,6 @@
 
 namespace peerq::storage {
 
-namespace {
-
-constexpr int lmdb_patch_min = 24;
-constexpr int lmdb_patch_tested_max = 35;
-/// LMDB's development branches call themselves 0.9.70 and 0.9.90.
-constexpr int lmdb_patch_development = 70;
-
-}  // namespace
-
-/// peerq reads LMDB's files itself. The development branches have another lock file, and 1.0 also has another
-/// page format. The same check at configure time: cmake/PeerqVersions.cmake.
 Result<void> check_lmdb_version() {
   int major = 0;
   int minor = 0;
