@@ -46,6 +46,7 @@ foreach(folder adapters/runtime api consumer repair call node remote) # neighbou
   list(APPEND node ${sources})
 endforeach()
 file(GLOB_RECURSE storage CONFIGURE_DEPENDS adapters/calendar/*.cpp adapters/storage/*.cpp)
+list(FILTER storage EXCLUDE REGEX "/calendar/zones\\.cpp$")
 file(GLOB_RECURSE bridge CONFIGURE_DEPENDS bridge/*.cpp) # a program without a bridge does not link it
 
 # Compilers start in this order, so the small units come last.
@@ -57,7 +58,7 @@ peerq_add_units(peerq_core bridge)
 peerq_use_library(peerq_core LMDB)
 target_link_libraries(peerq_core PRIVATE date::date-tz)
 
-foreach(folder os/checksum os/text adapters/replication adapters/security)
+foreach(folder os/checksum os/text adapters/calendar adapters/replication adapters/security)
   add_subdirectory(${folder})
 endforeach()
 

@@ -22,7 +22,7 @@ struct ScheduleOptions {
   std::string specification = {};
   /// IANA time zone of a cron expression, such as "Europe/Berlin".
   ///
-  /// Zones are read only once, also for delivery windows, and do not change their offset after 2037.
+  /// Zones are read only once, also for delivery windows.
   /// After a restart with new zone data, windows are recomputed at once, and schedules when their 64
   /// precomputed runs get low. An unreadable zone is logged and retried every minute; meanwhile its windows
   /// stay unchanged and its schedules pause.

@@ -45,12 +45,11 @@ struct Turns {
 ///   without a step, or lists all hours, the expression runs whenever the local clock shows a matching
 ///   minute.
 ///
-/// **Units** wall-clock milliseconds, from 1970 through 9999. Clock changes are known as far as the system's
-/// database lists them, which is 2037. After that, a zone keeps its last offset.
+/// **Units** wall-clock milliseconds, from 1970 through 9999.
 /// **Errors** of every method: `invalid_argument` names the field, the problem and the allowed values;
 /// `not_supported`: the database is missing or unusable, so install the package tzdata.
-/// **Thread** any. The first use of the database, and of each zone, reads files. An update of the database
-/// takes effect when the process restarts.
+/// **Thread** any. The first use of a zone reads the database. A later update of it takes effect when the
+/// process restarts.
 class Calendar {
  public:
   virtual ~Calendar() = default;

@@ -10,7 +10,7 @@
 
 namespace peerq::calendar {
 
-using date::days;
+using std::chrono::days;
 using std::chrono::floor;
 using std::chrono::hours;
 using std::chrono::minutes;
@@ -129,13 +129,13 @@ Result<Cron> Cron::read(std::string_view text) {
   return cron;
 }
 
-bool Cron::has_day(date::local_days day) const {
-  const date::year_month_day ymd(day);
+bool Cron::has_day(std::chrono::local_days day) const {
+  const std::chrono::year_month_day ymd(day);
   if (!has(fields_[month].values, static_cast<unsigned>(ymd.month()))) return false;
   const Field& in_month = fields_[day_of_month];
   const Field& in_week = fields_[day_of_week];
   const bool a = has(in_month.values, static_cast<unsigned>(ymd.day()));
-  const bool b = has(in_week.values, date::weekday(day).c_encoding());
+  const bool b = has(in_week.values, std::chrono::weekday(day).c_encoding());
   return in_month.star || in_week.star ? a && b : a || b;
 }
 

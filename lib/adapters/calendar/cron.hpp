@@ -35,7 +35,7 @@ class Cron {
   static Result<unsigned> read_number(const Kind& kind, std::string_view text);
   static Result<std::uint64_t> read_item(const Kind& kind, std::string_view item, bool& whole);
   static Result<Field> read_field(const Kind& kind, std::string_view text);
-  bool has_day(date::local_days day) const;
+  bool has_day(std::chrono::local_days day) const;
 
   /// Minute, hour, day of month, month, day of week.
   std::array<Field, 5> fields_;

@@ -26,7 +26,7 @@ std::optional<Milliseconds> unit_of(char letter) {
     case 's': return std::chrono::seconds(1);
     case 'm': return std::chrono::minutes(1);
     case 'h': return std::chrono::hours(1);
-    case 'd': return date::days(1);
+    case 'd': return std::chrono::days(1);
     default: return std::nullopt;
   }
 }
@@ -61,7 +61,7 @@ std::vector<WallTime> runs_by_interval(Milliseconds interval, WallTime anchor, W
 }
 
 /// Each local time once, at its first instant.
-std::vector<WallTime> runs_by_time_of_day(const Cron& cron, const date::time_zone& zone, SysTime after,
+std::vector<WallTime> runs_by_time_of_day(const Cron& cron, const Zone& zone, SysTime after,
                                           std::size_t max) {
   std::vector<WallTime> out;
   SysTime last = after;
@@ -82,8 +82,7 @@ std::vector<WallTime> runs_by_time_of_day(const Cron& cron, const date::time_zon
 }
 
 /// Each minute that the clock on the wall shows, as often as it shows it.
-std::vector<WallTime> runs_by_clock(const Cron& cron, const date::time_zone& zone, SysTime after,
-                                    std::size_t max) {
+std::vector<WallTime> runs_by_clock(const Cron& cron, const Zone& zone, SysTime after, std::size_t max) {
   std::vector<WallTime> out;
   auto info = info_at(zone, after);
   auto local = std::chrono::floor<minutes>(to_local(after, info));
@@ -97,7 +96,7 @@ std::vector<WallTime> runs_by_clock(const Cron& cron, const date::time_zone& zon
       local = *next;
     } else {
       // Clocks change before: go on with the first minute that they show then.
-      info = zone.get_info(info.end);
+      info = info_at(zone, info.end);
       local = std::chrono::ceil<minutes>(to_local(info.begin, info)) - minutes(1);
     }
   }
@@ -106,7 +105,7 @@ std::vector<WallTime> runs_by_clock(const Cron& cron, const date::time_zone& zon
 
 }  // namespace
 
-Result<Schedule> Schedule::read(std::string_view specification, std::string_view zone, const Zones& zones) {
+Result<Schedule> Schedule::read(std::string_view specification, std::string_view zone) {
   if (specification.size() > limits::schedule_specification_size_max)
     return Error(errc::invalid_argument,
                  fmt::format("schedule: the specification has {} bytes, but the limit is {}",
@@ -119,7 +118,7 @@ Result<Schedule> Schedule::read(std::string_view specification, std::string_view
   }
   const auto cron = Cron::read(without_short_form(text));
   if (!cron) return cron.error();
-  const auto found = zones.find("schedule", zone);
+  const auto found = find_zone("schedule", zone);
   if (!found) return found.error();
   return Schedule(CronInZone{*cron, *found});
 }

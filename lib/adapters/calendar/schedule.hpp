@@ -13,7 +13,7 @@ namespace peerq::calendar {
 class Schedule {
  public:
   /// **Errors** as `port::Calendar::check_schedule`.
-  static Result<Schedule> read(std::string_view specification, std::string_view zone, const Zones& zones);
+  static Result<Schedule> read(std::string_view specification, std::string_view zone);
 
   /// As `port::Calendar::runs`.
   std::vector<WallTime> runs(WallTime anchor, WallTime after, std::size_t max) const;
@@ -21,7 +21,7 @@ class Schedule {
  private:
   struct CronInZone {
     Cron cron;
-    const date::time_zone* zone;
+    const Zone* zone;
   };
 
   explicit Schedule(std::variant<Milliseconds, CronInZone> rule) : rule_(rule) {}

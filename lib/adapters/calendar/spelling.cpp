@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "adapters/calendar/zones.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/base/limits.hpp"
 
@@ -101,7 +100,5 @@ std::string standard_specification(std::string_view text) {
     standard = standard_interval(clean).value_or("every " + clean);
   return standard.value_or(std::string(text));
 }
-
-std::string standard_zone(std::string_view name) { return Zones().standard_name(name); }
 
 }  // namespace peerq::calendar

@@ -13,7 +13,4 @@ namespace peerq::calendar {
 /// becomes `0-59/15 * * * mon`.
 std::string standard_specification(std::string_view text);
 
-/// As `Zones::standard_name`, for the system's zone database.
-std::string standard_zone(std::string_view name);
-
 }  // namespace peerq::calendar

@@ -20,10 +20,11 @@ namespace {
 /// A window with its zone looked up. Refers to it.
 struct ZonedWindow {
   const DeliveryWindow* window;
-  const date::time_zone* zone;
+  const Zone* zone;
 };
 
-using date::days;
+using std::chrono::days;
+using std::chrono::local_days;
 using std::chrono::minutes;
 
 constexpr minutes day_length = days(1);
@@ -47,20 +48,19 @@ Result<void> check_numbers(const DeliveryWindow& window) {
 }
 
 /// The window of one local day; empty when it has none, or when clocks skip all of it.
-Interval interval_on(date::local_days day, const ZonedWindow& zoned) {
+Interval interval_on(local_days day, const ZonedWindow& zoned) {
   const DeliveryWindow& window = *zoned.window;
-  const unsigned bit = date::weekday(day).iso_encoding() - 1;
+  const unsigned bit = std::chrono::weekday(day).iso_encoding() - 1;
   if ((window.days >> bit & 1) == 0) return {};
-  const date::local_days last = window.to > window.from ? day : day + days(1);
+  const local_days last = window.to > window.from ? day : day + days(1);
   return {first_instant(*zoned.zone, day + window.from), last_instant(*zoned.zone, last + window.to)};
 }
 
 /// The intervals of these days, in order, none of which touches the next.
-std::vector<Interval> intervals_of(std::span<const ZonedWindow> windows, date::local_days first,
-                                   date::local_days last) {
+std::vector<Interval> intervals_of(std::span<const ZonedWindow> windows, local_days first, local_days last) {
   std::vector<Interval> all;
   for (const ZonedWindow& window : windows) {
-    for (date::local_days day = first; day <= last; day += days(1)) {
+    for (local_days day = first; day <= last; day += days(1)) {
       if (const Interval interval = interval_on(day, window); interval.open < interval.close)
         all.push_back(interval);
     }
@@ -81,7 +81,7 @@ port::Turns turns_within(std::span<const ZonedWindow> windows, SysTime from, day
   // A local day begins less than a day before or after the same day of UTC, and a window ends within about a
   // day of its opening: three days back is all that can still be open, and what opens after the last day
   // cannot change anything before `sure`.
-  const date::local_days today(std::chrono::floor<days>(from).time_since_epoch());
+  const local_days today(std::chrono::floor<days>(from).time_since_epoch());
   const SysTime sure((today + horizon).time_since_epoch());
   port::Turns out{false, {}};
   const auto add = [&](SysTime turn) {
@@ -99,14 +99,14 @@ port::Turns turns_within(std::span<const ZonedWindow> windows, SysTime from, day
 }
 
 /// **Errors** as `port::Calendar::check`.
-Result<std::vector<ZonedWindow>> resolve(std::span<const DeliveryWindow> windows, const Zones& zones) {
+Result<std::vector<ZonedWindow>> resolve(std::span<const DeliveryWindow> windows) {
   const auto count = static_cast<std::int64_t>(windows.size());
   if (auto checked = check_number("number of windows", count, 0, limits::windows_max); !checked)
     return checked.error();
   std::vector<ZonedWindow> out;
   for (const DeliveryWindow& window : windows) {
     if (auto checked = check_numbers(window); !checked) return checked.error();
-    const auto zone = zones.find("windows", window.zone);
+    const auto zone = find_zone("windows", window.zone);
     if (!zone) return zone.error();
     out.push_back({&window, *zone});
   }
@@ -134,23 +134,21 @@ Result<void> check_time(std::string_view field, WallTime time) {
 
 class SystemCalendar final : public port::Calendar {
  public:
-  SystemCalendar() { zones_.preload(); }
-
   Result<void> check(std::span<const DeliveryWindow> windows) const override {
-    const auto resolved = resolve(windows, zones_);
+    const auto resolved = resolve(windows);
     return resolved ? Result<void>() : resolved.error();
   }
 
   Result<port::Turns> turns(std::span<const DeliveryWindow> windows, WallTime from,
                             std::size_t max) const override {
     if (auto checked = check_time("from", from); !checked) return checked.error();
-    const auto resolved = resolve(windows, zones_);
+    const auto resolved = resolve(windows);
     if (!resolved) return resolved.error();
     return turns_of(*resolved, from, max);
   }
 
   Result<void> check_schedule(std::string_view specification, std::string_view zone) const override {
-    const auto schedule = Schedule::read(specification, zone, zones_);
+    const auto schedule = Schedule::read(specification, zone);
     return schedule ? Result<void>() : schedule.error();
   }
 
@@ -158,13 +156,10 @@ class SystemCalendar final : public port::Calendar {
                                      WallTime after, std::size_t max) const override {
     if (auto checked = check_time("anchor", anchor); !checked) return checked.error();
     if (auto checked = check_time("after", after); !checked) return checked.error();
-    const auto schedule = Schedule::read(specification, zone, zones_);
+    const auto schedule = Schedule::read(specification, zone);
     if (!schedule) return schedule.error();
     return schedule->runs(anchor, after, std::min(max, limits::schedule_runs_max));
   }
-
- private:
-  Zones zones_;
 };
 
 }  // namespace

@@ -1,5 +1,5 @@
 #pragma once
-// The Calendar port on the system's zone database, through Howard Hinnant's date library.
+// The Calendar port on the system's zone database.
 
 #include <memory>
 

@@ -1,14 +1,13 @@
 #include "adapters/calendar/zones.hpp"
 
-#include <fmt/format.h>
 #include <pthread.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <functional>
-#include <map>
+#include <ios>
+#include <locale>
 #include <mutex>
 #include <stdexcept>
 #include <system_error>
@@ -17,171 +16,134 @@
 #include "peerq/base/input.hpp"
 #include "peerq/base/limits.hpp"
 
+namespace __gnu_cxx {  // NOLINT(bugprone-reserved-identifier, readability-identifier-naming): libstdc++'s
+
+/// The folder of tzdata.zi. conda-forge's libstdc++ would look beside itself.
+const char* zoneinfo_dir_override() { return "/usr/share/zoneinfo"; }
+
+}  // namespace __gnu_cxx
+
+/// The private copy calls this in place of `std::ios::init`. With the program's locale, which may have a
+/// space between thousands, it could not read the numbers of tzdata.zi.
+extern "C" void peerq_init_zone_stream(std::ios& stream, std::streambuf* buffer) {
+  struct Stream : std::ios {
+    using std::ios::init;
+  };
+  (stream.*&Stream::init)(buffer);
+  stream.imbue(std::locale::classic());
+}
+
 namespace peerq::calendar {
 
 namespace {
 
-static_assert(USE_OS_TZDB, "peerq needs the date library in its form that reads the system's zone database");
+using std::chrono::local_info;
+using std::chrono::tzdb;
 
-const date::time_zone* find_in(const date::tzdb& database, std::string_view name) {
-  const auto& zones = database.zones;
-  const auto place = std::ranges::lower_bound(zones, name, {}, &date::time_zone::name);
-  return place != zones.end() && place->name() == name ? &*place : nullptr;
-}
-
-/// The source of the system's database. Empty if it cannot be read.
-std::string read_zone_source() {
-  std::string text(std::size_t{1} << 20, '\0');  // nine times its size in 2025
-  const int file = os::open_file("/usr/share/zoneinfo/tzdata.zi", O_RDONLY);
-  if (file < 0 && (errno == EMFILE || errno == ENFILE))
-    throw std::system_error(errno, std::generic_category());
-  if (file < 0) return {};
-  const ssize_t size = ::read(file, text.data(), text.size());
-  ::close(file);
-  text.resize(size < 0 ? 0 : static_cast<std::size_t>(size));
-  return text;
-}
-
-using ZoneLinks = std::map<std::string, std::string, std::less<>>;
-
-/// Maps older names such as US/Eastern to their zones. Some systems have no files for them, but the source
-/// still has a line `L target name` for each. The caller holds `reading()`.
-const ZoneLinks& zone_links() {
-  static ZoneLinks links;
-  if (!links.empty()) return links;
-  ZoneLinks found;
-  const std::string source = read_zone_source();
-  for (auto at = source.find("\nL "); at != std::string::npos; at = source.find("\nL ", at + 1)) {
-    const std::string_view line =
-        std::string_view(source).substr(at + 3, source.find('\n', at + 3) - (at + 3));
-    const std::size_t space = line.find(' ');
-    if (space != std::string_view::npos) found.emplace(line.substr(space + 1), line.substr(0, space));
-  }
-  links.swap(found);
-  return links;
-}
-
-/// A link may lead to another link.
-const date::time_zone* find_through_links(const date::tzdb& database, std::string_view name) {
-  constexpr int links_max = 8;
-  for (int i = 0; i < links_max; ++i) {
-    if (const date::time_zone* zone = find_in(database, name)) return zone;
-    const ZoneLinks& links = zone_links();
-    const auto link = links.find(name);
-    if (link == links.end()) break;
-    name = link->second;
-  }
-  return nullptr;
-}
-
-/// Files that lie beside the zones under names that no zone has: the machine's own zone, and tables, at which
-/// the library would abort the process.
-bool is_zone_name(std::string_view name) {
-  return name != "localtime" && name.size() <= limits::zone_size_max && name.find('.') == name.npos;
-}
-
-/// The library takes changes of clocks only from their list, not from the rule behind it that databases of
-/// the form "slim" have instead for our days (HowardHinnant/date#794): all zones would silently stand still.
-bool lists_our_days(const date::tzdb& database) {
-  using namespace date::literals;
-  constexpr std::array known{"Europe/Berlin", "America/New_York", "Australia/Sydney", "America/Santiago"};
-  bool looked = false;
-  for (const std::string_view name : known) {
-    const auto* zone = find_in(database, name);
-    if (zone == nullptr) continue;
-    if (zone->get_info(date::sys_days(2036_y / 1 / 1)).end < date::sys_days(2037_y / 1 / 1)) return true;
-    looked = true;
-  }
-  return !looked;
-}
-
-/// Guards the first reading of the database and of each zone, which are the process's. The library guards
-/// them itself, by atomics that a thread sanitizer does not see in a library which it did not compile.
-std::mutex& reading() {
+/// Guards every use of the database. libstdc++ locks a zone during a look-up, and a child process may open a
+/// node of its own, so no look-up may be under way at a fork.
+std::mutex& database_mutex() {
   static std::mutex mutex;
-  // A child may open a node of its own, so it must not inherit the mutex while another thread holds it.
   [[maybe_unused]] static const int registered =
       ::pthread_atfork([] { mutex.lock(); }, [] { mutex.unlock(); }, [] { mutex.unlock(); });
   return mutex;
 }
 
-Error unusable(std::string_view why) {
-  return {errc::not_supported, fmt::format("the system's zone database {}; install the package tzdata", why)};
+/// Throws `std::runtime_error`.
+const tzdb& read_database() {
+  const std::string path = std::string(__gnu_cxx::zoneinfo_dir_override()) + "/tzdata.zi";
+  const int file = os::open_file(path, O_RDONLY);
+  if (file < 0) throw std::system_error(errno, std::generic_category(), path);
+  std::array<char, 128> start{};
+  [[maybe_unused]] const ssize_t size = ::read(file, start.data(), start.size() - 1);
+  ::close(file);
+  // Unlike `get_tzdb`, this reports a damaged file. But if it cannot open the file, it silently takes a copy
+  // that is built into libstdc++.
+  const tzdb& database = std::chrono::reload_tzdb();
+  if (!std::string_view(start.data()).starts_with("# version " + database.version + "\n"))
+    throw std::runtime_error(path + " does not have the version " + database.version);
+  if (database.zones.empty()) throw std::runtime_error(path + " has no zones");
+  return database;
 }
 
-}  // namespace
-
-SysTime first_instant(const date::time_zone& zone, LocalMinutes time) {
-  const date::local_info info = zone.get_info(time);
-  if (info.result == date::local_info::nonexistent) return info.first.end;
-  return SysTime(time.time_since_epoch() - info.first.offset);
-}
-
-SysTime last_instant(const date::time_zone& zone, LocalMinutes time) {
-  const date::local_info info = zone.get_info(time);
-  if (info.result == date::local_info::ambiguous)
-    return SysTime(time.time_since_epoch() - info.second.offset);
-  return first_instant(zone, time);
-}
-
-void Zones::preload() const {
-  const std::lock_guard lock(reading());
-  os::reserve_standard_descriptors();
-  try {
-    database_();
-  } catch (const std::runtime_error&) {
-    // A node needs no zones until a schedule or a window does; `find` reports the error then.
-  }
-}
-
-std::string Zones::standard_name(std::string_view name) const {
-  std::string wanted = detail::input::folded(name);
-  std::replace(wanted.begin(), wanted.end(), ' ', '_');
-  if (wanted == "z") wanted = "utc";
-  const std::lock_guard lock(reading());
-  os::reserve_standard_descriptors();
-  try {
-    const date::tzdb& database = database_();
-    if (find_in(database, name) != nullptr) return std::string(name);
-    for (const date::time_zone& zone : database.zones) {
-      if (detail::input::folded(zone.name()) == wanted) return zone.name();
-    }
-    for (const auto& [link, target] : zone_links()) {
-      if (detail::input::folded(link) == wanted) return link;
-    }
-  } catch (const std::runtime_error&) {
-    // `find` reports that there is no database.
-  }
-  return std::string(name);
-}
-
-Result<const date::time_zone*> Zones::find(std::string_view field, std::string_view name) const {
-  const std::lock_guard lock(reading());
-  os::reserve_standard_descriptors();
+/// After a failure, the next call reads the file again. The caller holds `database_mutex`.
+Result<const tzdb*> system_database() {
+  static const tzdb* database = nullptr;
   errno = 0;
   try {
-    const date::tzdb& database = database_();
-    if (database.zones.empty()) return unusable("is empty");
-    if (!lists_our_days(database))
-      return unusable("is in the unsupported 'slim' format ('zic -b fat' builds the supported one)");
-    const date::time_zone* zone = is_zone_name(name) ? find_through_links(database, name) : nullptr;
-    if (zone == nullptr) {
-      return Error(
-          errc::invalid_argument,
-          fmt::format(
-              "{}: zone '{}' is not in the zone database; use a name of the IANA database, such "
-              "as 'Europe/Berlin' or 'UTC'. If it is one, update the package tzdata or install tzdata-legacy",
-              field, name.substr(0, limits::zone_size_max)));
-    }
-    (void)zone->get_info(date::sys_seconds());  // reads its file
-    return zone;
+    if (database == nullptr) database = &read_database();
+    return database;
   } catch (const std::runtime_error& error) {
     if (const int code = errno; code == EMFILE || code == ENFILE)
       return Error(errc::limit_exceeded,
                    "cannot read the zone database: " + std::generic_category().message(code));
-    std::string_view why = error.what();
-    return unusable(fmt::format("cannot be read ({})", why.substr(0, why.find('\n'))));
+    return Error(errc::not_supported, std::string("the system's zone database cannot be read (") +
+                                          error.what() + "); install the package tzdata");
   }
+}
+
+/// Returns null for an unknown name or an incomplete zone.
+const Zone* zone_named(const tzdb& database, std::string_view name) {
+  if (name == "Factory") return nullptr;  // the database's placeholder for a zone that was never set
+  try {
+    const Zone* const zone = database.locate_zone(name);
+    zone->get_info(
+        std::chrono::sys_days(std::chrono::year(2100) / 1 / 1));  // throws if its rules are missing
+    return zone;
+  } catch (const std::runtime_error&) {
+    return nullptr;
+  }
+}
+
+local_info local_info_at(const Zone& zone, LocalMinutes time) {
+  const std::lock_guard lock(database_mutex());
+  return zone.get_info(time);
+}
+
+}  // namespace
+
+Result<const Zone*> find_zone(std::string_view field, std::string_view name) {
+  const std::lock_guard lock(database_mutex());
+  const auto database = system_database();
+  if (!database) return database.error();
+  if (const Zone* zone = zone_named(**database, name)) return zone;
+  return Error(errc::invalid_argument,
+               std::string(field) + ": zone '" + std::string(name.substr(0, limits::zone_size_max)) +
+                   "' is not in the zone database; use a name of the IANA database, such as "
+                   "'Europe/Berlin' or 'UTC'. If it is one, update the package tzdata");
+}
+
+std::string standard_zone(std::string_view name) {
+  std::string wanted = detail::input::folded(name);
+  std::ranges::replace(wanted, ' ', '_');
+  if (wanted == "z") wanted = "utc";
+  const std::lock_guard lock(database_mutex());
+  const auto database = system_database();
+  if (!database || zone_named(**database, name) != nullptr) return std::string(name);
+  for (const Zone& zone : (*database)->zones) {
+    if (detail::input::folded(zone.name()) == wanted) return std::string(zone.name());
+  }
+  for (const std::chrono::time_zone_link& link : (*database)->links) {
+    if (detail::input::folded(link.name()) == wanted) return std::string(link.name());
+  }
+  return std::string(name);
+}
+
+std::chrono::sys_info info_at(const Zone& zone, SysTime time) {
+  const std::lock_guard lock(database_mutex());
+  return zone.get_info(std::chrono::floor<std::chrono::seconds>(time));
+}
+
+SysTime first_instant(const Zone& zone, LocalMinutes time) {
+  const local_info info = local_info_at(zone, time);
+  if (info.result == local_info::nonexistent) return info.first.end;
+  return SysTime(time.time_since_epoch() - info.first.offset);
+}
+
+SysTime last_instant(const Zone& zone, LocalMinutes time) {
+  const local_info info = local_info_at(zone, time);
+  if (info.result == local_info::ambiguous) return SysTime(time.time_since_epoch() - info.second.offset);
+  return first_instant(zone, time);
 }
 
 }  // namespace peerq::calendar

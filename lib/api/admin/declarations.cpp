@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "adapters/calendar/spelling.hpp"
+#include "adapters/calendar/zones.hpp"
 #include "api/admin/pending_declarations.hpp"
 #include "api/calls.hpp"
 #include "call/in_memory.hpp"

@@ -4,6 +4,7 @@
 
 #include "adapters/calendar/spelling.hpp"
 #include "adapters/calendar/system_calendar.hpp"
+#include "adapters/calendar/zones.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/queue/outgoing.hpp"

@@ -17,6 +17,7 @@ if(BUILD_SHARED_LIBS) # the shared core hides the parts that this library uses
   foreach(library peerq_core ${PEERQ_TRANSPORTS})
     target_sources(peerq_c PRIVATE $<TARGET_OBJECTS:${library}>)
   endforeach()
+  peerq_use_zones(peerq_c)
   peerq_use_library(peerq_c LMDB)
   if(PEERQ_WITH_CLUSTER)
     peerq_use_library(peerq_c Raft)

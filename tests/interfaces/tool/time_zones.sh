@@ -1,6 +1,6 @@
 #!/bin/sh
-# Schedules and windows after their zone's file has gone, as in an upgrade from Debian 12 to 13.
-# steps: older_names missing_zone
+# Schedules and windows while the system's time zones change.
+# steps: older_names missing_zone unusable_database
 if [ -z "${PEERQ_OWN_MOUNTS:-}" ]; then
   export PEERQ_OWN_MOUNTS=1
   if unshare --mount true 2>/dev/null; then exec unshare --mount "$0" "$@"; fi
@@ -10,17 +10,14 @@ fi
 
 peerq() { "$tool" --dir data "$@"; }
 
-# use_zone NAME: gives this process a database of its own in `zones`, and creates a queue that uses NAME.
+# This process gets a database of its own in `zones`, without the compiled files.
+mkdir zones
+cp /usr/share/zoneinfo/tzdata.zi /usr/share/zoneinfo/leapseconds zones
+cp zones/tzdata.zi original
+mount --bind zones /usr/share/zoneinfo
+
+# use_zone NAME: creates a queue that uses NAME, which has the time of India.
 use_zone() {
-  system=/usr/share/zoneinfo
-  # conda-forge's date library reads the zones of its environment.
-  if ldd "$tool" | grep -q "${CONDA_PREFIX:-/none}/"; then system=$CONDA_PREFIX/share/zoneinfo; fi
-  mkdir -p zones/Asia
-  cp -L "$system/UTC" "$system/tzdata.zi" zones
-  cp -L "$system/Asia/Kolkata" zones/Asia
-  cp zones/Asia/Kolkata "zones/$1"
-  mount --bind zones "$system"
-  [ "$system" = /usr/share/zoneinfo ] || mount --bind zones /usr/share/zoneinfo
   expect 0 q peerq queue create q --window "09:00-17:00 $1"
   expect 0 '21:30:00' peerq schedule set q nightly '0 3 * * *' x --zone "$1"
 }
@@ -28,7 +25,6 @@ use_zone() {
 older_names() {
   use_zone Asia/Calcutta
   peerq export q >exported
-  rm zones/Asia/Calcutta
   expect 0 q peerq queue update q --window '10:00-17:00 Asia/Calcutta'
   expect 0 '22:30:00' peerq schedule set q later '0 4 * * *' x --zone asia/calcutta
   "$tool" --dir copy import exported
@@ -37,8 +33,9 @@ older_names() {
 }
 
 missing_zone() {
+  echo 'L Asia/Kolkata Asia/Atlantis' >>zones/tzdata.zi
   use_zone Asia/Atlantis
-  rm zones/Asia/Atlantis
+  cp original zones/tzdata.zi
   peerq queue update q --max-receives 7
   printf '[queue q]\nmax-receives = 8\nwindow = 09:00-17:00 Asia/Atlantis\n' >declared
   options='--config declared'
@@ -49,6 +46,20 @@ missing_zone() {
   expect 0 q "$tool" queue update q --max-receives 9
   expect 2 'package tzdata' "$tool" queue update q --window '10:00-17:00 Asia/Atlantis'
   expect 2 'package tzdata' "$tool" queue create other --window '09:00-17:00 Asia/Atlantis'
+}
+
+# An open does not read the database, and neither a failure nor libstdc++'s built-in zones take its place.
+unusable_database() {
+  serve "shm://$work/socket"
+  expect 0 q "$tool" queue create q
+  set -- "$tool" schedule set q nightly '0 3 * * *' x --zone Asia/Kolkata
+  rm zones/tzdata.zi
+  expect 1 'tzdata.zi: No such file or directory); install the package tzdata' "$@"
+  printf '# version 1\nR broken\n' >zones/tzdata.zi
+  expect 1 'parse error at line 2.*install the package tzdata' "$@"
+  { cat original && echo 'Z Asia/Atlantis 5 Unknown X'; } >zones/tzdata.zi
+  expect 0 '21:30:00' "$@"
+  expect 2 'package tzdata' "$tool" schedule set q other @daily x --zone Asia/Atlantis
 }
 
 "$step"

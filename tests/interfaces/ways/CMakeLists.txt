@@ -38,6 +38,18 @@ peerq_ways_test("jobs that kill their process (S71)" Crashes PROCESSORS 2)
 peerq_ways_test("an exit without close" Exit PROCESSORS 2)
 peerq_ways_test("an idle minute" Idle)
 
+add_executable(peerq_next_run next_run.cpp)
+add_library(peerq_next_run_plugin MODULE next_run.cpp)
+foreach(target peerq_next_run peerq_next_run_plugin)
+  peerq_target(${target})
+  target_link_libraries(${target} PRIVATE peerq::core)
+endforeach()
+add_test(NAME "ways: every host takes its time zones from the system's tzdata.zi"
+  COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/time_zones.sh" $<TARGET_FILE:peerq_peerq> $<TARGET_FILE:peerq_c>
+    $<TARGET_FILE:peerq_next_run> $<TARGET_FILE:peerq_next_run_plugin>)
+set_tests_properties("ways: every host takes its time zones from the system's tzdata.zi"
+  PROPERTIES LABELS python TIMEOUT 120)
+
 # The table of short cases (see defaults.py), and the programs that make its calls.
 add_executable(peerq_call_cpp call.cpp)
 peerq_target(peerq_call_cpp)

@@ -41,7 +41,7 @@ Json schedule_as_row(const Common& common, const ScheduleSummary& schedule) {
   if (lacks_zone(common, schedule)) {
     warn(common,
          fmt::format("schedule {} gets no further runs while its zone {} is missing; update the package "
-                     "tzdata or install tzdata-legacy, and restart the node",
+                     "tzdata and restart the node",
                      schedule.name, schedule.zone));
     if (common.json) row["zone_missing"] = true;
     if (!common.json) row["zone"] = schedule.zone + " (missing)";

@@ -216,7 +216,7 @@ TEST_CASE("S79 other spellings of a schedule become those that every version rea
 TEST_CASE("S79 a cron expression needs a zone") {
   CHECK(fault("* * * * *", "Europe/Berln") ==
         "schedule: zone 'Europe/Berln' is not in the zone database; use a name of the IANA database, such as "
-        "'Europe/Berlin' or 'UTC'. If it is one, update the package tzdata or install tzdata-legacy");
+        "'Europe/Berlin' or 'UTC'. If it is one, update the package tzdata");
   CHECK(fault("@daily", "").starts_with("schedule: zone '' is not in the zone database;"));
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// Times as people write them, and what the clocks of a zone show each minute: by the C library, which shares
-// nothing with the date library but the database.
+// Times as people write them, and what the clocks of a zone show each minute: by the C library, which reads
+// the compiled zone files and shares no code with std::chrono.
 
 #include <cstdint>
 #include <map>

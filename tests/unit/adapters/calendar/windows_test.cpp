@@ -156,7 +156,7 @@ TEST_CASE("S78 of equal local times a window opens at the first and closes at th
 TEST_CASE("S78 what is wrong with a window is named") {
   CHECK(refused(window("Europe/Berln 09:00-10:00")) ==
         "windows: zone 'Europe/Berln' is not in the zone database; use a name of the IANA database, such as "
-        "'Europe/Berlin' or 'UTC'. If it is one, update the package tzdata or install tzdata-legacy");
+        "'Europe/Berlin' or 'UTC'. If it is one, update the package tzdata");
   CHECK(refused({"UTC", -1min, 0min, 1}) == "windows: from, in minutes, -1 is outside 0 to 1439");
   CHECK(refused({"UTC", 24h, 0min, 1}) == "windows: from, in minutes, 1440 is outside 0 to 1439");
   CHECK(refused({"UTC", 0min, -1min, 1}) == "windows: to, in minutes, -1 is outside 0 to 1440");
