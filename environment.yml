@@ -17,14 +17,12 @@ dependencies:
   - capnproto
   - cli11
   - fmt>=9
-  - howardhinnant_date
   - libboost-devel>=1.83
   - libsodium
   - lmdb>=0.9.24,<0.9.70
   - nlohmann_json
   - openssl>=3
   - prometheus-cpp
-  - tzdata
   - utfcpp
   - xxhash
   # The tests

@@ -101,7 +101,7 @@ else()
   if(PEERQ_WITH_CLUSTER AND NOT PEERQ_RAFT_IS_BUNDLED)
     string(APPEND requires ", raft")
   endif()
-  set(libs "-lpeerq -ldate-tz") # date has no .pc file
+  set(libs "-lpeerq")
   if(NOT PEERQ_LMDB_IS_BUNDLED) # only some distributions add one to LMDB
     cmake_path(GET LMDB_LIBRARY PARENT_PATH lmdb_dir)
     if(NOT lmdb_dir IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)

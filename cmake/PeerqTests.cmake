@@ -88,7 +88,7 @@ function(peerq_test_support)
   target_include_directories(peerq_quick_support SYSTEM BEFORE PUBLIC ${PEERQ_CAPNP_COMPAT})
   target_link_libraries(peerq_quick_support PUBLIC
     peerq::testkit peerq::peerq fmt::fmt Catch2::Catch2 rapidcheck Boost::headers
-    LMDB::LMDB Sodium::Sodium XxHash::headers CapnProto::capnp date::date-tz OpenSSL::SSL)
+    LMDB::LMDB Sodium::Sodium XxHash::headers CapnProto::capnp OpenSSL::SSL)
 
   add_library(peerq_test_support STATIC)
   peerq_add_program_units(peerq_test_support sources)

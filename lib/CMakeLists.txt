@@ -56,7 +56,6 @@ peerq_add_units(peerq_core storage $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-
 add_subdirectory(adapters/wire)
 peerq_add_units(peerq_core bridge)
 peerq_use_library(peerq_core LMDB)
-target_link_libraries(peerq_core PRIVATE date::date-tz)
 
 foreach(folder os/checksum os/text adapters/calendar adapters/replication adapters/security)
   add_subdirectory(${folder})

@@ -128,7 +128,6 @@ function foreign_include(name) {
   else if (name ~ /^prometheus\//) only_in(name, "^lib/http/monitoring/")
   else if (name ~ /^xxhash/) only_in(name, "^lib/os/checksum/")
   else if (name ~ /^utf8/) only_in(name, "^lib/os/text/")
-  else if (name ~ /^date\//) only_in(name, "^lib/adapters/calendar/")
   else if (name ~ /^fmt\//) only_in(name, "^((lib|transports)/.*\\.cpp$|tools/|include/peerq/fmt\\.hpp$)")
   else if (name ~ /^(CLI|nlohmann)\//) only_in(name, "^tools/")
   else if (name ~ /^(sqlite3|catch2|rapidcheck|benchmark)/) only_in(name, "^nowhere$")

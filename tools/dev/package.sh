@@ -1,6 +1,6 @@
 # ./run package; sourced by run. Every kind of package is linked from the objects of one build, which has the
 # pinned releases of LMDB and libraft compiled in. It downloads Debian's sources of those two, and of Cap'n
-# Proto, fmt, date and prometheus-cpp.
+# Proto, fmt and prometheus-cpp.
 
 package_kinds="archive debs tool image wheel"
 c_library=lib/bindings/c/libpeerq_c.so.1
@@ -149,7 +149,7 @@ build_for_packages() {
   case $groups in
     *linked_in*)
       unpack_debian_sources "$(cd "$(tree_of package)" && pwd)/debian_sources" \
-        libcapnp-dev libfmt-dev libhowardhinnant-date-dev prometheus-cpp-dev
+        libcapnp-dev libfmt-dev prometheus-cpp-dev
       ;;
   esac
   build package $(printf '%s\n' $targets | sort -u)

@@ -196,19 +196,6 @@ report_absent() {
   echo "run: environment.yml provides what ./run demo, example and test need (docs/manual/start/platforms.md)"
 }
 
-# conda-forge's date library reads only the environment's time zones. They come in the "slim" form, which
-# lacks the clock changes of the coming years, and which peerq therefore refuses.
-expand_conda_zones() {
-  zones=$conda_prefix/share/zoneinfo
-  [ -f "$zones/Europe/Berlin" ] && [ "$(wc -c <"$zones/Europe/Berlin")" -lt 2000 ] || return 0
-  echo "run: rebuilding $zones in the form that peerq reads" >&2
-  for zic in "$conda_prefix"/*/sysroot/usr/sbin/zic /usr/sbin/zic zic; do
-    ! "$zic" -b fat -d "$zones" "$zones/tzdata.zi" || return 0
-  done
-  echo "run: failed: zic -b fat -d $zones $zones/tzdata.zi" >&2
-  exit 1
-}
-
 need() {
   from_conda= && from_system=
   for group in "$@"; do
@@ -230,7 +217,6 @@ need() {
     report_absent "$absent" >&2
     exit 1
   fi
-  [ -z "$from_conda" ] || expand_conda_zones
   missing=$(echo "$found" | sed -n 's/^install //p')
   [ -z "$missing" ] || missing=$(missing_of $missing)
   missing=$missing$(echo "$found" | sed -n 's/^upgrade / /p')

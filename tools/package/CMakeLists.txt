@@ -2,7 +2,7 @@
 # of the archive. They are linked from the objects of the ordinary shared libraries and tool, so nothing of
 # peerq is compiled twice. `cmake --install` on this folder of the build tree installs the archive's files.
 
-# Debian has fmt, date and prometheus-cpp only as shared libraries, and its static Cap'n Proto cannot be part
+# Debian has fmt and prometheus-cpp only as shared libraries, and its static Cap'n Proto cannot be part
 # of a shared library. tools/dev/package.sh unpacks the sources of the installed versions here.
 set(unpacked "${PROJECT_BINARY_DIR}/debian_sources")
 set(kj arena array common debug encoding exception hash io list memory mutex refcount source-location string
@@ -10,7 +10,7 @@ set(kj arena array common debug encoding exception hash io list memory mutex ref
 set(capnp any arena blob layout list message)
 list(TRANSFORM kj REPLACE ".+" "libcapnp-dev/src/kj/\\0.c++")
 list(TRANSFORM capnp REPLACE ".+" "libcapnp-dev/src/capnp/\\0.c++")
-set(sources ${kj} ${capnp} libfmt-dev/src/format.cc libhowardhinnant-date-dev/src/tz.cpp
+set(sources ${kj} ${capnp} libfmt-dev/src/format.cc
   prometheus-cpp-dev/core/src/serializer.cc prometheus-cpp-dev/core/src/text_serializer.cc)
 list(TRANSFORM sources PREPEND "${unpacked}/")
 set_source_files_properties(${sources} PROPERTIES GENERATED ON)
@@ -20,8 +20,6 @@ add_library(peerq_dependencies STATIC ${sources})
 set_target_properties(peerq_dependencies PROPERTIES CXX_STANDARD 17 POSITION_INDEPENDENT_CODE ON)
 target_compile_options(peerq_dependencies PRIVATE
   -w -ffunction-sections -fno-semantic-interposition -fstack-protector-strong)
-target_compile_definitions(peerq_dependencies PRIVATE
-  $<TARGET_PROPERTY:date::date-tz,INTERFACE_COMPILE_DEFINITIONS>)
 target_include_directories(peerq_dependencies PRIVATE "${unpacked}/libcapnp-dev/src")
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(linked REQUIRED QUIET libsodium libssl)

@@ -22,7 +22,7 @@ if(BUILD_SHARED_LIBS) # the shared core hides the parts that this library uses
   if(PEERQ_WITH_CLUSTER)
     peerq_use_library(peerq_c Raft)
   endif()
-  target_link_libraries(peerq_c PRIVATE CapnProto::capnp Sodium::Sodium date::date-tz Threads::Threads
+  target_link_libraries(peerq_c PRIVATE CapnProto::capnp Sodium::Sodium Threads::Threads
     $<$<BOOL:${PEERQ_WITH_TCP}>:OpenSSL::SSL> ${CMAKE_DL_LIBS})
 else()
   target_link_libraries(peerq_c PRIVATE ${PEERQ_TRANSPORTS} peerq_core)

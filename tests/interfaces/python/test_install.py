@@ -62,7 +62,7 @@ class Wheel(Installation):
         if given:
             (licences,) = libraries.parents[1].glob("peerq-*.dist-info/licenses/LICENSE")
             headings = re.findall(r"^======== ([\w-]+)", licences.read_text(errors="replace"), re.M)
-            self.assertLessEqual({"peerq", "capnproto", "fmtlib", "howardhinnant-date", "libsodium", "lmdb",
+            self.assertLessEqual({"peerq", "capnproto", "fmtlib", "libsodium", "lmdb",
                                   "openssl", "raft", "xxhash"}, set(headings))
 
 

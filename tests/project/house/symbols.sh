@@ -20,7 +20,7 @@ foreign() {
     # Names with C linkage: those of the compiler, and of lib/adapters/replication/raft_engine.h.
     name !~ /^_Z/ { if (name !~ /^(__|raft_engine_)/) print name; next }
     # The outermost name is not std, which is mangled without a length.
-    name ~ /^_Z[A-Z]*[0-9]/ && name !~ /^_Z[A-Z]*([0-9]+__|2kj|5capnp|4date|10prometheus)/ { print name }
+    name ~ /^_Z[A-Z]*[0-9]/ && name !~ /^_Z[A-Z]*([0-9]+__|2kj|5capnp|10prometheus)/ { print name }
   ' "$symbols"
 }
 

@@ -221,15 +221,6 @@ run 0 "$conda" ./run test
 has calls "^cmake --build $work/build/conda/dev "
 lacks calls '^(sudo|apt-get)'
 
-title="its time zones are rebuilt once"
-berlin=$work/system/conda/share/zoneinfo/Europe/Berlin
-program "$berlin"
-program system/conda/x86_64/sysroot/usr/sbin/zic "printf %02298d 0 >$berlin"
-run 0 "$conda" ./run test
-has calls '^zic -b fat -d .*/conda/share/zoneinfo '
-run 0 "$conda" ./run test
-lacks calls '^zic'
-
 title="a library of the system does not complete the environment"
 provide system/usr build
 rm system/conda/include/sodium.h

@@ -100,13 +100,13 @@ check_symbols() {
   done
   nm -DP --defined-only "$prefix"/lib/*.so | grep ' ' >exported
   if grep -vE '5peerq|^(peerq_[a-z0-9_]*@+)?PEERQ_C_' exported ||
-    grep -E '^_Z[A-Z]*(3fmt|2kj|5capnp|4date|10prometheus)' exported; then
+    grep -E '^_Z[A-Z]*(3fmt|2kj|5capnp|10prometheus)' exported; then
     fail "the libraries export these names of their dependencies"
   fi
 }
 
 check_files() {
-  for name in peerq lmdb raft openssl capnproto libsodium xxhash fmtlib howardhinnant-date boost \
+  for name in peerq lmdb raft openssl capnproto libsodium xxhash fmtlib boost \
     utfcpp prometheus-cpp cli11 nlohmann /usr/share/common-licenses/GPL-3; do
     grep -q "^======== $name" "$prefix/share/doc/peerq/licences.txt" || fail "no licence of $name"
   done

@@ -137,7 +137,7 @@ END
 without() { for package; do echo "-DCMAKE_DISABLE_FIND_PACKAGE_$package=ON"; done; }
 
 missing() {
-  needed="fmt CapnProto Sodium XxHash UtfCpp date"
+  needed="fmt CapnProto Sodium XxHash UtfCpp"
   optional=$(without Boost PrometheusCore nlohmann_json CLI11 Catch2 rapidcheck CURL PNG benchmark SQLite3)
   everything=
   for option in WITH_TCP WITH_HTTP BUILD_TOOLS BUILD_TESTS BUILD_EXAMPLES BUILD_ALL_EXAMPLES \

@@ -16,7 +16,7 @@ export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$source_dir" QEMU_LD_PREFIX="$sysroot"
 
 libraries() {
   echo libc6-dev liblmdb-dev libcapnp-dev libfmt-dev libxxhash-dev libsodium-dev libssl-dev libcli11-dev \
-    libutfcpp-dev nlohmann-json3-dev prometheus-cpp-dev libhowardhinnant-date-dev librapidcheck-dev
+    libutfcpp-dev nlohmann-json3-dev prometheus-cpp-dev librapidcheck-dev
   if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     printf '%s/bookworm-backports\n' libboost1.83-dev libraft-dev libcatch2-dev
   else
