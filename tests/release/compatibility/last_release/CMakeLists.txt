@@ -1,10 +1,11 @@
 # The programs of the last release's manual and its examples run against this build. Each runs under the
 # script that ran it in that release, which is frozen with it. See docs/contributing/testing.md.
+# The tests have the label `frozen`, and only the target `frozen_programs` builds what they need.
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
 set(frozen "${CMAKE_CURRENT_BINARY_DIR}/sources") # the paths below it are those of that release
 set(extracted "${CMAKE_CURRENT_BINARY_DIR}/readme") # test_readme.py looks there
-set(programs "${CMAKE_CURRENT_BINARY_DIR}/tests/docs/programs") # check_docs.py looks there
+set(programs "${CMAKE_CURRENT_BINARY_DIR}/tests/project/docs/programs") # as check_docs.py expects
 set(inputs "${here}/sources.tar.gz" "${here}/corrections.patch")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${inputs})
 file(REMOVE_RECURSE "${frozen}")
@@ -12,9 +13,9 @@ file(MAKE_DIRECTORY "${extracted}" "${programs}")
 execute_process(COMMAND "${here}/sources.sh" unpack "${frozen}" COMMAND_ERROR_IS_FATAL ANY)
 
 # The C++ programs, but for the guide's short examples, are one executable with a link for each.
-add_executable(released_programs joined.cpp)
+add_executable(released_programs EXCLUDE_FROM_ALL joined.cpp)
 set(sources "")
-foreach(name hello worker order words instance billing_test local_transport consumer)
+foreach(name hello worker order words instance billing_test consumer)
   list(APPEND sources "${name}=${extracted}/${name}.cpp")
   file(CREATE_LINK "${programs}/released_programs" "${programs}/${name}" SYMBOLIC)
 endforeach()
@@ -22,8 +23,11 @@ file(CREATE_LINK "${programs}/released_programs" "${extracted}/consumer" SYMBOLI
 
 find_package(CURL QUIET)
 find_package(PNG QUIET)
+find_package(PkgConfig QUIET)
+if(PkgConfig_FOUND)
+  pkg_check_modules(LIBUV QUIET IMPORTED_TARGET libuv)
+endif()
 if(PEERQ_BUILD_MQTT_EXAMPLE)
-  find_package(PkgConfig REQUIRED)
   pkg_check_modules(MOSQUITTO REQUIRED IMPORTED_TARGET libmosquitto>=2)
 endif()
 set(examples "")
@@ -32,6 +36,7 @@ foreach(file IN LISTS files)
   file(RELATIVE_PATH name "${frozen}/examples" "${file}")
   string(REGEX MATCH "^[a-z_]+" name "${name}")
   if((name STREQUAL "email" AND NOT CURL_FOUND) OR (name STREQUAL "media" AND NOT PNG_FOUND)
+      OR (name STREQUAL "libuv" AND NOT LIBUV_FOUND)
       OR (name STREQUAL "mqtt" AND NOT PEERQ_BUILD_MQTT_EXAMPLE))
     continue()
   endif()
@@ -49,22 +54,25 @@ endforeach()
 
 file(GLOB_RECURSE pages "${frozen}/*.md")
 add_custom_command(OUTPUT joined.cpp "${extracted}/guide.cpp" "${extracted}/hello.c" "${extracted}/retry.c"
-  COMMAND awk -v "directory=${extracted}" -f "${frozen}/tests/packaging/readme/extract.awk" ${pages}
-  COMMAND python3 -B "${frozen}/tests/docs/guide.py" "${extracted}"
+  COMMAND awk -v "directory=${extracted}" -f "${frozen}/tests/release/packaging/readme/extract.awk" ${pages}
+  COMMAND python3 -B "${frozen}/tests/project/docs/guide.py" "${extracted}"
   COMMAND python3 -B "${here}/join.py" ${sources} > joined.cpp
   DEPENDS ${inputs} "${here}/join.py" VERBATIM)
 add_custom_target(released_sources DEPENDS joined.cpp)
 
-add_executable(released_guide "${extracted}/guide.cpp")
-add_executable(released_hello_c "${extracted}/hello.c")
-add_executable(released_retry_c "${extracted}/retry.c")
+add_executable(released_guide EXCLUDE_FROM_ALL "${extracted}/guide.cpp")
+add_executable(released_hello_c EXCLUDE_FROM_ALL "${extracted}/hello.c")
+add_executable(released_retry_c EXCLUDE_FROM_ALL "${extracted}/retry.c")
 target_link_libraries(released_programs
   PRIVATE peerq::http peerq::testkit peerq::peerq fmt::fmt Boost::headers)
 target_link_libraries(released_guide PRIVATE peerq::peerq Boost::headers)
 target_link_libraries(released_hello_c PRIVATE peerq::c)
 target_link_libraries(released_retry_c PRIVATE peerq::c)
+add_custom_target(frozen_programs)
+add_dependencies(frozen_programs peerq_peerq peerq_c)
 foreach(target released_programs released_guide released_hello_c released_retry_c)
   add_dependencies(${target} released_sources)
+  add_dependencies(frozen_programs ${target})
   set_target_properties(${target} PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY "${programs}" EXPORT_COMPILE_COMMANDS OFF)
 endforeach()
@@ -74,7 +82,7 @@ function(peerq_released_test name)
   add_test(NAME "${name}" COMMAND ${ARGN})
   set(environment "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>" "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>"
     "PEERQ_TEST_BUILD_DIR=${CMAKE_CURRENT_BINARY_DIR}")
-  set_tests_properties("${name}" PROPERTIES LABELS packaging TIMEOUT 600 ENVIRONMENT "${environment}")
+  set_tests_properties("${name}" PROPERTIES LABELS frozen TIMEOUT 600 ENVIRONMENT "${environment}")
 endfunction()
 
 # The program must print the line. The other arguments are those of peerq_example_test in examples/.
@@ -91,7 +99,7 @@ function(peerq_released_run name program line)
   endforeach()
   peerq_released_test("${name}" "${CMAKE_COMMAND}" ${settings} -P "${frozen}/examples/run_example.cmake")
   if(DEFINED arg_LABEL)
-    set_tests_properties("compatibility: last release: ${name}" PROPERTIES LABELS ${arg_LABEL})
+    set_tests_properties("compatibility: last release: ${name}" PROPERTIES LABELS "frozen;${arg_LABEL}")
   endif()
 endfunction()
 
@@ -115,17 +123,19 @@ set(name "compatibility: last release: each C++ program compiles alone")
 add_test(NAME "${name}" COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only ${sources}
   "-I$<JOIN:${folders},$<SEMICOLON>-I>"
   "-D$<JOIN:$<TARGET_PROPERTY:released_programs,COMPILE_DEFINITIONS>,$<SEMICOLON>-D>" COMMAND_EXPAND_LISTS)
-set_tests_properties("${name}" PROPERTIES LABELS matrix TIMEOUT 1200)
+set_tests_properties("${name}" PROPERTIES LABELS "frozen;matrix" TIMEOUT 1200)
 
 set(tool $<TARGET_FILE:peerq_peerq>)
-set(scripts "${frozen}/tests")
+set(docs "${frozen}/tests/project/docs")
+set(python "${frozen}/tests/interfaces/python")
 peerq_released_test("example service"
-  python3 -B "${scripts}/docs/service_example.py" ${tool} "${programs}/example_service")
+  python3 -B "${docs}/service_example.py" ${tool} "${programs}/example_service")
 peerq_released_test("the shell examples, and the C++ programs that they run"
-  python3 -B "${scripts}/docs/check_docs.py" ${tool} "${CMAKE_CURRENT_BINARY_DIR}" run)
-peerq_released_test("Python" python3 -B "${scripts}/python/test_manual.py")
-peerq_released_test("Python's workers" python3 -B "${scripts}/python/test_worker_examples.py")
+  python3 -B "${docs}/check_docs.py" ${tool} "${CMAKE_CURRENT_BINARY_DIR}" run)
+peerq_released_test("Python" python3 -B "${python}/test_manual.py")
+peerq_released_test("Python's workers" python3 -B "${python}/test_worker_examples.py")
 # These need Debian's packages, which only Debian's interpreter sees.
-peerq_released_test("Celery" /usr/bin/python3 -B "${scripts}/python/test_celery.py" -k example_of_the_manual)
-peerq_released_test("Celery from Redis" /usr/bin/python3 -B "${scripts}/python/test_celery_manual.py")
-peerq_released_test("an SQS producer" /usr/bin/python3 -B "${scripts}/clients/test_readme.py" ${tool})
+peerq_released_test("Celery" /usr/bin/python3 -B "${python}/test_celery.py" -k example_of_the_manual)
+peerq_released_test("Celery from Redis" /usr/bin/python3 -B "${python}/test_celery_manual.py")
+peerq_released_test("an SQS producer"
+  /usr/bin/python3 -B "${frozen}/tests/interfaces/clients/test_readme.py" ${tool})
