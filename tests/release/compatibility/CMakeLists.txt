@@ -3,6 +3,7 @@
 # golden/third/ what the third (a7d0634) wrote, golden/fourth/ what the fourth (2178c950) wrote,
 # golden/fifth/ what the fifth (9579db96) wrote, and golden/sixth/ what the sixth (31c220f4) wrote.
 # golden/sixth_format_6/ is the same after `retry_now`, which raises the format from 5 to 6.
+# golden/seventh/ holds what the seventh (e813f416) wrote, in format 7.
 #
 # In the clusters from the fourth release on, one peer was closed, so its checkpoint has the state digest that
 # the release computed. The other two must reach that digest by replaying their logs. A peer saves its catalog
@@ -18,11 +19,11 @@ target_link_libraries(compatibility PRIVATE peerq::peerq fmt::fmt ${CMAKE_DL_LIB
 function(peerq_compatibility_test name)
   add_test(NAME "compatibility: ${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/compatibility.sh" ${ARGN}
     COMMAND_EXPAND_LISTS)
-  set_tests_properties("compatibility: ${name}" PROPERTIES LABELS packaging TIMEOUT 600 PROCESSORS 2)
+  set_tests_properties("compatibility: ${name}" PROPERTIES LABELS compatibility TIMEOUT 600 PROCESSORS 2)
 endfunction()
 
 set(program $<TARGET_FILE:compatibility>)
-foreach(release first second third fourth fifth sixth sixth_format_6)
+foreach(release first second third fourth fifth sixth sixth_format_6 seventh)
   peerq_compatibility_test("a node's directory of the ${release} release opens whole"
     ${release} node ${program})
   peerq_compatibility_test("a cluster's directories of the ${release} release open whole"
@@ -30,14 +31,14 @@ foreach(release first second third fourth fifth sixth sixth_format_6)
   peerq_compatibility_test("a backup of the ${release} release is restored whole"
     ${release} backup ${program})
 endforeach()
-peerq_compatibility_test("the features of the fifth release keep its format" fifth format ${program})
+peerq_compatibility_test("the features of the seventh release keep its format" seventh format ${program})
 
 if(PEERQ_BUILD_TOOLS)
   add_library(compatibility_clock MODULE clock_preload.cpp program/wall_clock.cpp)
   peerq_target(compatibility_clock)
   target_link_libraries(compatibility_clock PRIVATE ${CMAKE_DL_LIBS})
   add_dependencies(compatibility compatibility_clock peerq_peerq)
-  foreach(release second third fourth fifth sixth sixth_format_6)
+  foreach(release second third fourth fifth sixth sixth_format_6 seventh)
     peerq_compatibility_test("an export of the ${release} release is imported whole"
       ${release} export ${program} $<TARGET_FILE:peerq_peerq> $<TARGET_FILE:compatibility_clock>)
   endforeach()

@@ -25,10 +25,9 @@ esac
 tar -xzf "$golden/$archive.tar.gz" --no-same-owner
 
 if [ "$name" = format ]; then
-  # This version stores all that the release could, and must not raise the format for any of it, except for a
-  # request while there are users.
+  # This version stores all that the release could, and must not raise the format for any of it.
   mkdir written
-  (cd written && COMPATIBILITY_KEEPS_FORMAT=1 "$1" "write${read#read}" cluster)
+  (cd written && "$1" "write${read#read}" cluster)
   for peer in peer*; do cmp "$peer/FORMAT" "written/$peer/FORMAT"; done
 else
   if [ "$name" = export ]; then

@@ -2,7 +2,7 @@
 # Writes the golden files of a release with that release. Needed only when program/ stores or prints something
 # new; never to make a failing test pass.
 # Usage: make_golden.sh RELEASE [PROGRAMS]
-# RELEASE is first, second, third, fourth, fifth, sixth or sixth_format_6.
+# RELEASE is first, second, third, fourth, fifth, sixth, sixth_format_6 or seventh.
 # PROGRAMS is a folder with the release's peerq and example_compatibility; by default they are built below
 # build/released, which needs Boost.URL and Boost.JSON.
 set -eu
@@ -16,6 +16,7 @@ case ${1:-} in
   fourth) commit=2178c950 ;;
   fifth) commit=9579db96 ;;
   sixth | sixth_format_6) commit=31c220f4 ;;
+  seventh) commit=e813f416 ;;
   *) echo "usage: make_golden.sh RELEASE [PROGRAMS]" >&2 && exit 2 ;;
 esac
 [ $# -gt 1 ] || "$here/build_release.sh" $commit "$root/build/released/$commit"

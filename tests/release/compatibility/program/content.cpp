@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <chrono>
-#include <cstdlib>
 #include <peerq/client.hpp>
 
 #include "listing.hpp"
@@ -152,13 +151,8 @@ Attributes add_session(QueueService& service, const std::string& prefix) {
   const Queue queue = service.create_queue(prefix + "requests").value();
   const Session session = service.open_session({.idle = 24h}).value();
   const Queue replies = session.reply_queue().value();
-  const SendOptions message{.reply_to = replies.name()};
-  // A request raises the format while there are users (S77).
-  const bool is_plain =
-      std::getenv("COMPATIBILITY_KEEPS_FORMAT") != nullptr && !service.list_users().value().empty();
   const Sent request =
-      is_plain ? queue.send("question", message).value()
-               : queue.send_request("question", {.message = message, .timeout = one_week}).value();
+      queue.send_request("question", {.message = {.reply_to = replies.name()}, .timeout = one_week}).value();
   const Delivery question = queue.receive({.wait = 30s}).value().at(0);
   question.reply("reply").value();
   service.transact(Transaction().done(question, "answer").send(queue, "from a transaction")).value();

@@ -30,6 +30,9 @@
 #if __has_include("sixth_release.hpp")
 #include "sixth_release.hpp"
 #endif
+#if __has_include(<peerq/import.hpp>)
+#include "seventh_release.hpp"
+#endif
 
 namespace compatibility {
 
@@ -80,6 +83,9 @@ bool run_command(const std::vector<std::string>& words) {
 #endif
 #if __has_include("sixth_release.hpp")
   if (run_release(sixth_release(false), words) || run_release(sixth_release(true), words)) return true;
+#endif
+#if __has_include(<peerq/import.hpp>)
+  if (run_release(seventh_release(), words)) return true;
 #endif
   if (words == Words{"write", "node"}) write_node();
   if (words == Words{"write", "cluster"}) write_cluster();

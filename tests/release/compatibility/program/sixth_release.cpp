@@ -21,17 +21,6 @@ namespace {
 using namespace peerq;
 using namespace std::chrono_literals;
 
-/// The user's password is its name.
-void as_user(Node& node, const std::string& user, const std::function<void(Client&)>& act) {
-  const auto transport = make_inproc_transport();
-  const Server server = Server::start(node, {"inproc://server"}, {.transports = {transport}}).value();
-  const ClientOptions options{
-      .credentials = {.user = user, .password = user}, .connect_timeout = 60s, .transports = {transport}};
-  Client client = Client::connect({"inproc://server"}, options).value();
-  act(client);
-  client.close().value();
-}
-
 #if __has_include("content.inc")
 #include "content.inc"
 #else
@@ -92,6 +81,16 @@ void print_sixth_import(Node& node, const std::string& half) {
 }
 
 }  // namespace
+
+void as_user(Node& node, const std::string& user, const std::function<void(Client&)>& act) {
+  const auto transport = make_inproc_transport();
+  const Server server = Server::start(node, {"inproc://server"}, {.transports = {transport}}).value();
+  const ClientOptions options{
+      .credentials = {.user = user, .password = user}, .connect_timeout = 60s, .transports = {transport}};
+  Client client = Client::connect({"inproc://server"}, options).value();
+  act(client);
+  client.close().value();
+}
 
 Release sixth_release(bool raises_format) {
   Release release = fifth_release();
