@@ -43,11 +43,11 @@ function(peerq_example_test test program line)
   if(program IN_LIST skipped)
     return()
   endif()
-  cmake_parse_arguments(arg "" "STATUS;RUNS;LABEL" "ARGUMENTS" ${ARGN})
+  cmake_parse_arguments(arg "" "STATUS;RUNS;LABEL;MIN_WARNINGS;MAX_WARNINGS" "ARGUMENTS" ${ARGN})
   list(JOIN arg_ARGUMENTS " " arguments)
   set(settings "-DPROGRAM=$<TARGET_FILE:example_${program}>" "-DEXPECT=${line}"
     "-DDIRECTORY=${CMAKE_CURRENT_BINARY_DIR}/${test}.run" "-DARGUMENTS=${arguments}")
-  foreach(setting STATUS RUNS)
+  foreach(setting STATUS RUNS MIN_WARNINGS MAX_WARNINGS)
     if(DEFINED arg_${setting})
       list(APPEND settings "-D${setting}=${arg_${setting}}")
     endif()
@@ -81,7 +81,9 @@ if(PEERQ_BUILD_TESTS)
   peerq_example_test("cluster" cluster "30 jobs done, although one of three peers was lost")
   peerq_example_test("spread" spread "4 shards on 4 peers")
   peerq_example_test("standalone" standalone "16 jobs done, 1 dead-lettered, 0 left")
-  peerq_example_test("demo loses nothing" demo "lost 0" RUNS 1 ARGUMENTS --records 10000)
+  # Its six dead letters must be logged. The rest are peers that cannot reach one that is down.
+  peerq_example_test("demo loses nothing" demo "records 30000.lost 0" RUNS 1 MIN_WARNINGS 6 MAX_WARNINGS 45
+    ARGUMENTS --records 10000)
   peerq_example_test("demo refuses wrong arguments" demo ".*Value 5 not in range.*" STATUS 2 RUNS 1
     ARGUMENTS --records 5)
   peerq_example_test("demo refuses a missing file" demo ".*no/such/file.*" STATUS 2 RUNS 1

@@ -1,7 +1,8 @@
 # Runs an example, which must exit with 0 (or STATUS) and print the line EXPECT. By default it runs twice in
 # one directory, to check that it copes with the data of an earlier run.
 # Usage: cmake -DPROGRAM=... -DDIRECTORY=... -DEXPECT=... [-DSTATUS=...] [-DARGUMENTS=...] [-DRUNS=...]
-#   -P run_example.cmake
+#   [-DMIN_WARNINGS=... -DMAX_WARNINGS=...] -P run_example.cmake
+# The last two bound the number of warnings and errors that peerq logs in a run.
 if(NOT DEFINED STATUS)
   set(STATUS 0)
 endif()
@@ -20,6 +21,11 @@ foreach(run RANGE 1 ${RUNS})
   endif()
   if(NOT "\n${output}" MATCHES "\n${EXPECT}\n")
     message(FATAL_ERROR "run ${run}: no line \"${EXPECT}\"")
+  endif()
+  string(REGEX MATCHALL "peerq: (warning|error): " warnings "${output}")
+  list(LENGTH warnings count)
+  if(DEFINED MAX_WARNINGS AND (count LESS MIN_WARNINGS OR count GREATER MAX_WARNINGS))
+    message(FATAL_ERROR "run ${run}: ${count} warnings, not ${MIN_WARNINGS} to ${MAX_WARNINGS}")
   endif()
 endforeach()
 file(REMOVE_RECURSE "${DIRECTORY}")

@@ -107,10 +107,11 @@ class ClusterSteps {
 
   void kill_leader(const Counts& counts) {
     const std::size_t leader = processes_.number_at(find_peer(true).address);
+    print_step(
+        fmt::format("kill -9: killing and restarting the leader, peer {}; the others continue", leader),
+        counts);
     processes_.kill(leader);
     processes_.start(leader);
-    print_step(fmt::format("kill -9: killed and restarted the leader, peer {}; the others continue", leader),
-               counts);
   }
 
   void add_peer(const Counts& counts) {

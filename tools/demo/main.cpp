@@ -14,6 +14,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdio>
 #include <filesystem>
 #include <optional>
 #include <peerq/node.hpp>
@@ -111,6 +112,7 @@ int run(int argc, char** argv) {
 }  // namespace demo
 
 int main(int argc, char** argv) {
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);  // keeps each warning beside the step that causes it
   try {
     return demo::run(argc, argv);
   } catch (const std::exception& error) {

@@ -1,9 +1,12 @@
 #include "peers.hpp"
 
+#include <fmt/format.h>
+
 #include <chrono>
 #include <fstream>
 #include <map>
 #include <peerq/peerq.hpp>
+#include <stdexcept>
 #include <thread>
 
 #include "jobs.hpp"
@@ -18,7 +21,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr const char* operator_name = "operator";
-constexpr auto connect_timeout = 30s;
+constexpr auto start_timeout = 60s;
 
 /// Every peer lists the initial members. A later peer is not among them, and so waits to be added.
 peerq::ClusterOptions cluster_options(const Workspace& workspace, std::size_t number) {
@@ -58,15 +61,18 @@ std::vector<std::string> peer_addresses(const Workspace& workspace) {
   return out;
 }
 
-/// Retries, because logins fail until the cluster has formed and the user exists.
+/// A peer would refuse and log each login before the user exists, so this waits for the peers first.
 peerq::Client connect_to_peers(const Workspace& workspace) {
-  const peerq::ClientOptions options{.credentials = {.user = operator_name, .key_file = workspace.key()}};
-  const auto until = std::chrono::steady_clock::now() + connect_timeout;
-  for (;;) {
-    auto client = peerq::Client::connect(peer_addresses(workspace), options);
-    if (client || std::chrono::steady_clock::now() >= until) return std::move(client).value();
-    std::this_thread::sleep_for(50ms);
+  const auto until = std::chrono::steady_clock::now() + start_timeout;
+  for (std::size_t number = 1; number <= initial_peers; ++number) {
+    while (!exists(workspace.peer_ready(number))) {
+      if (std::chrono::steady_clock::now() >= until)
+        throw std::runtime_error(fmt::format("timed out waiting for peer {} to start", number));
+      std::this_thread::sleep_for(20ms);
+    }
   }
+  const peerq::ClientOptions options{.credentials = {.user = operator_name, .key_file = workspace.key()}};
+  return peerq::Client::connect(peer_addresses(workspace), options).value();
 }
 
 void work_as_peer(const Workspace& workspace, std::size_t number) {
@@ -78,6 +84,7 @@ void work_as_peer(const Workspace& workspace, std::size_t number) {
   const auto added =
       with_retries([&] { return node.add_user(operator_name, {.keys = {key}, .administrator = true}); });
   if (added.error() != peerq::errc::user_exists) added.value();  // another peer may add the user first
+  std::ofstream(workspace.peer_ready(number)).close();
   const auto consumer = start_processing(queue, workspace);
   for (;; std::this_thread::sleep_for(50ms)) consumer.status().value();
 }

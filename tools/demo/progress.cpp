@@ -15,9 +15,9 @@ void Progress::show(const Counts& counts) {
   const std::uint64_t quarters = 4 * counts.processed / records_;
   if (!terminal_ && quarters <= quarters_shown_) return;
   quarters_shown_ = quarters;
-  fmt::print("{}  {:>9} of {} sent and acknowledged, {:>9} processed{}", terminal_ ? "\r" : "",
-             with_commas(counts.acknowledged), with_commas(records_), with_commas(counts.processed),
-             terminal_ ? "" : "\n");
+  // On a terminal the cursor returns to the start, so that a warning replaces the line.
+  fmt::print("  {:>9} of {} sent and acknowledged, {:>9} processed{}", with_commas(counts.acknowledged),
+             with_commas(records_), with_commas(counts.processed), terminal_ ? "\r" : "\n");
   line_open_ = terminal_;
   std::fflush(stdout);
 }

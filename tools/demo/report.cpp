@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdio>
 
 #include "number_format.hpp"
 #include "settings.hpp"
@@ -51,11 +50,12 @@ void print_introduction(const Options& options, const Records& records, const Wo
              consumers);
   fmt::print("  queue      blocks senders at {} messages; deduplicates records resent after a crash\n",
              with_commas(queue_capacity));
-  fmt::print("  failures   every {}th record fails once and is retried; every {}th always fails\n",
-             fails_once_every, fails_always_every);
-  fmt::print("             and moves to the dead-letter queue after {} attempts\n", attempts_max);
+  fmt::print("  failures   every {}th record fails once and is retried; {} records always fail\n",
+             fails_once_every, always_failing.size());
+  fmt::print("             and move to the dead-letter queue after {} attempts\n", attempts_max);
   fmt::print("  crashes    kill -9, {} each in scenarios 1 and 2, and twice in scenario 3\n",
              counted(options.kills, "time"));
+  fmt::print("  warnings   peerq logs each dead letter, and each peer logs when it cannot reach another\n");
 }
 
 void print_scenario(Scenario scenario) {
@@ -68,7 +68,6 @@ void print_scenario(Scenario scenario) {
             "spread over four shards, whose replicas move when a fourth peer joins and when one leaves.\n"
             "The leader is killed twice. The producer is a client of the cluster.";
   fmt::print("\n{}\n\n", text);
-  std::fflush(stdout);
 }
 
 void print_kill(Scenario scenario, const Counts& counts) {
@@ -82,13 +81,9 @@ void print_kill(Scenario scenario, const Counts& counts) {
 void print_step(const std::string& what, const Counts& counts) {
   fmt::print("  After {} acknowledged and {} processed records:\n  {}.\n", with_commas(counts.acknowledged),
              with_commas(counts.processed), what);
-  std::fflush(stdout);
 }
 
-void print_detail(const std::string& line) {
-  fmt::print("    {}\n", line);
-  std::fflush(stdout);
-}
+void print_detail(const std::string& line) { fmt::print("    {}\n", line); }
 
 void print_summary(const ScenarioResult& result) {
   const Audit& audit = result.audit;
@@ -131,9 +126,9 @@ void print_totals(const std::vector<ScenarioResult>& results) {
   fmt::print("processed-again {}\n", sum(&Audit::processed_again));
   fmt::print("seconds {:.1f}\n", seconds);
   fmt::print("records-per-second {:.0f}\n", static_cast<double>(sum(&Audit::acknowledged)) / seconds);
-  fmt::print("records {}\n", sum(&Audit::acknowledged));
   fmt::print("redelivered {}\n", sum(&Audit::redelivered));
   fmt::print("dead-lettered {}\n", sum(&Audit::dead_lettered));
+  fmt::print("records {}\n", sum(&Audit::acknowledged));
   fmt::print("lost {}\n", sum(&Audit::lost));
 }
 

@@ -1,6 +1,8 @@
 #pragma once
 // The demo's fixed settings, including which records fail on purpose.
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -27,10 +29,12 @@ inline constexpr std::size_t initial_peers = 3;
 /// Its queue has a shard for each partition, so that four peers store three replicas each.
 inline constexpr std::uint32_t cluster_partitions = 4;
 
-inline constexpr std::uint32_t fails_always_every = 500;
+/// peerq logs a warning for each of these records, and the demo hides none of its log, so they are few. With
+/// the default options, the second one is in the queue when its owner is killed.
+inline constexpr std::array<std::uint32_t, 2> always_failing{7, 9'000};
 inline constexpr std::uint32_t fails_once_every = 50;
 
-constexpr bool fails_always(std::uint32_t record) { return record % fails_always_every == 7; }
+constexpr bool fails_always(std::uint32_t record) { return std::ranges::contains(always_failing, record); }
 constexpr bool fails_once(std::uint32_t record) { return record % fails_once_every == 3; }
 
 }  // namespace demo

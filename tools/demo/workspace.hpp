@@ -34,6 +34,10 @@ struct Workspace {
   std::filesystem::path cluster_key() const { return root / "cluster.key"; }
   std::filesystem::path queues_of(std::size_t peer) const { return root / fmt::format("peer{}.peerq", peer); }
   std::filesystem::path longest_gap() const { return root / "longest_gap"; }
+  /// Cluster scenario: exists once the peer knows the clients' user.
+  std::filesystem::path peer_ready(std::size_t peer) const {
+    return root / fmt::format("peer{}.ready", peer);
+  }
   /// Cluster scenario: exists until the supervisor has made all its changes to the cluster.
   std::filesystem::path changes_pending() const { return root / "changes_pending"; }
   /// The data directory of peerq.
