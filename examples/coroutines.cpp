@@ -1,5 +1,4 @@
 // Asio coroutines, which wait without blocking a thread. peerq/asio.hpp also supports callbacks and futures.
-// Options are named variables because g++ 12 destroys braced temporaries in a co_await twice.
 // Usage: example_coroutines [DATA_DIRECTORY]
 
 #include <fmt/format.h>

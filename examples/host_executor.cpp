@@ -25,14 +25,11 @@ constexpr int ping_count = 20;
 
 /// Runs on the io_context, so it must not make blocking calls.
 asio::awaitable<int> ping(peerq::Queue queue) {
-  const peerq::SendOptions send_options;
-  const peerq::ReceiveOptions receive_options{.wait = 5s};
   int received = 0;
   for (int i = 0; i < ping_count; ++i) {
-    const auto sent =
-        co_await peerq::async_send(queue, fmt::format("ping {}", i), send_options, use_awaitable);
+    const auto sent = co_await peerq::async_send(queue, fmt::format("ping {}", i), use_awaitable);
     sent.value();
-    const auto deliveries = co_await peerq::async_receive(queue, receive_options, use_awaitable);
+    const auto deliveries = co_await peerq::async_receive(queue, {.wait = 5s}, use_awaitable);
     for (const auto& delivery : deliveries.value()) {
       const auto deleted = co_await peerq::async_erase(queue, delivery, use_awaitable);
       deleted.value();

@@ -6,9 +6,7 @@
 //   auto received = (co_await peerq::async_receive(queue, boost::asio::use_awaitable)).value();
 //
 // The options and the token may be left out; the default token is `deferred`. Each operation completes with
-// one `Result<...>` on the handler's associated executor. Before version 13, g++ corrupts braced temporaries
-// in a `co_await` expression (GCC bug 99576), so pass structs as named variables there. With those versions,
-// temporary options do not compile with the tokens `deferred` and `use_awaitable`.
+// one `Result<...>` on the handler's associated executor.
 //
 // The handler's cancellation slot, which `||` and `cancel_after` use, ends an operation (S115):
 // - A send, publish, request or transaction that gets `cancelled` was not stored. If it is too late for that,
@@ -52,11 +50,10 @@
 namespace peerq {
 
 /// `Queue::send`. **Thread** any.
-template <class Token = detail::DefaultToken, std::convertible_to<SendOptions> Options = SendOptions>
-auto async_send(const Queue& queue, std::string body, Options&& options, Token&& token = {}) {
+template <class Token = detail::DefaultToken>
+auto async_send(const Queue& queue, std::string body, SendOptions options = {}, Token&& token = {}) {
   return detail::initiate<Sent>(
-      detail::CancellationPolicy::for_write(),
-      detail::take_options<SendOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_write(), std::move(options),
       [queue, body = std::move(body)](const SendOptions& all, auto answer) {
         queue.send_async(body, all, std::move(answer), RunOn::any_thread);
       },
@@ -65,7 +62,7 @@ auto async_send(const Queue& queue, std::string body, Options&& options, Token&&
 
 /// `Queue::send_each`.
 template <class Token = detail::DefaultToken>
-auto async_send_each(const Queue& queue, std::vector<Message> messages, BatchOptions options,
+auto async_send_each(const Queue& queue, std::vector<Message> messages, BatchOptions options = {},
                      Token&& token = {}) {
   return detail::initiate<std::vector<Result<Sent>>>(
       detail::CancellationPolicy::for_write(options.atomic), std::move(messages),
@@ -76,20 +73,18 @@ auto async_send_each(const Queue& queue, std::vector<Message> messages, BatchOpt
 }
 
 /// `TypedQueue::send`. The value is encoded before this function returns.
-template <class T, class Codec, class Token = detail::DefaultToken,
-          std::convertible_to<SendOptions> Options = SendOptions>
-auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value, Options&& options,
-                Token&& token = {}) {
-  return peerq::async_send(queue.queue(), Codec::encode(value), std::forward<Options>(options),
+template <class T, class Codec, class Token = detail::DefaultToken>
+auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value,
+                SendOptions options = {}, Token&& token = {}) {
+  return peerq::async_send(queue.queue(), Codec::encode(value), std::move(options),
                            std::forward<Token>(token));
 }
 
 /// `Topic::publish`.
-template <class Token = detail::DefaultToken, std::convertible_to<SendOptions> Options = SendOptions>
-auto async_publish(const Topic& topic, std::string body, Options&& options, Token&& token = {}) {
+template <class Token = detail::DefaultToken>
+auto async_publish(const Topic& topic, std::string body, SendOptions options = {}, Token&& token = {}) {
   return detail::initiate<Published>(
-      detail::CancellationPolicy::for_write(),
-      detail::take_options<SendOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_write(), std::move(options),
       [topic, body = std::move(body)](const SendOptions& all, auto answer) {
         topic.publish_async(body, all, std::move(answer), RunOn::any_thread);
       },
@@ -97,17 +92,16 @@ auto async_publish(const Topic& topic, std::string body, Options&& options, Toke
 }
 
 /// `TypedTopic::publish`. The value is encoded before this function returns.
-template <class T, class Codec, class Token = detail::DefaultToken,
-          std::convertible_to<SendOptions> Options = SendOptions>
-auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value, Options&& options,
-                   Token&& token = {}) {
-  return peerq::async_publish(topic.topic(), Codec::encode(value), std::forward<Options>(options),
+template <class T, class Codec, class Token = detail::DefaultToken>
+auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value,
+                   SendOptions options = {}, Token&& token = {}) {
+  return peerq::async_publish(topic.topic(), Codec::encode(value), std::move(options),
                               std::forward<Token>(token));
 }
 
 /// `Topic::publish_each`.
 template <class Token = detail::DefaultToken>
-auto async_publish_each(const Topic& topic, std::vector<Message> messages, BatchOptions options,
+auto async_publish_each(const Topic& topic, std::vector<Message> messages, BatchOptions options = {},
                         Token&& token = {}) {
   return detail::initiate<std::vector<Result<Published>>>(
       detail::CancellationPolicy::for_write(options.atomic), std::move(messages),
@@ -118,11 +112,10 @@ auto async_publish_each(const Topic& topic, std::vector<Message> messages, Batch
 }
 
 /// `Queue::receive`.
-template <class Token = detail::DefaultToken, std::convertible_to<ReceiveOptions> Options = ReceiveOptions>
-auto async_receive(const Queue& queue, Options&& options, Token&& token = {}) {
+template <class Token = detail::DefaultToken>
+auto async_receive(const Queue& queue, ReceiveOptions options = {}, Token&& token = {}) {
   return detail::initiate<std::vector<Delivery>>(
-      detail::CancellationPolicy::for_read(),
-      detail::take_options<ReceiveOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_read(), std::move(options),
       [queue](const ReceiveOptions& all, auto answer) {
         queue.receive_async(all, std::move(answer), RunOn::any_thread);
       },
@@ -130,11 +123,10 @@ auto async_receive(const Queue& queue, Options&& options, Token&& token = {}) {
 }
 
 /// `Queue::receive_and_delete`.
-template <class Token = detail::DefaultToken, std::convertible_to<ReceiveOptions> Options = ReceiveOptions>
-auto async_receive_and_delete(const Queue& queue, Options&& options, Token&& token = {}) {
+template <class Token = detail::DefaultToken>
+auto async_receive_and_delete(const Queue& queue, ReceiveOptions options = {}, Token&& token = {}) {
   return detail::initiate<std::vector<Delivery>>(
-      detail::CancellationPolicy::for_deleting_receive(),
-      detail::take_options<ReceiveOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_deleting_receive(), std::move(options),
       [queue](const ReceiveOptions& all, auto answer) {
         queue.receive_and_delete_async(all, std::move(answer), RunOn::any_thread);
       },
@@ -142,12 +134,11 @@ auto async_receive_and_delete(const Queue& queue, Options&& options, Token&& tok
 }
 
 /// `QueueService::receive_from`. The node or client must exist until the operation has started.
-template <class Token = detail::DefaultToken, std::convertible_to<ReceiveOptions> Options = ReceiveOptions>
-auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, Options&& options,
+template <class Token = detail::DefaultToken>
+auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, ReceiveOptions options = {},
                         Token&& token = {}) {
   return detail::initiate<std::vector<Delivery>>(
-      detail::CancellationPolicy::for_read(),
-      detail::take_options<ReceiveOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_read(), std::move(options),
       [&node, queues = std::move(queues)](const ReceiveOptions& all, auto answer) {
         node.receive_from_async(queues, all, std::move(answer), RunOn::any_thread);
       },
@@ -155,11 +146,11 @@ auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, O
 }
 
 /// `QueueService::transact`. The node or client must exist until the operation has started.
-template <class Token = detail::DefaultToken, std::convertible_to<TransactOptions> Options = TransactOptions>
-auto async_transact(QueueService& node, Transaction transaction, Options&& options, Token&& token = {}) {
+template <class Token = detail::DefaultToken>
+auto async_transact(QueueService& node, Transaction transaction, TransactOptions options = {},
+                    Token&& token = {}) {
   return detail::initiate<std::vector<Sent>>(
-      detail::CancellationPolicy::for_write(),
-      detail::take_options<TransactOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_write(), std::move(options),
       [&node, transaction = std::move(transaction)](const TransactOptions& all, auto answer) {
         node.transact_async(transaction, all, std::move(answer), RunOn::any_thread);
       },
@@ -167,11 +158,10 @@ auto async_transact(QueueService& node, Transaction transaction, Options&& optio
 }
 
 /// `Queue::request`.
-template <class Token = detail::DefaultToken, std::convertible_to<RequestOptions> Options = RequestOptions>
-auto async_request(const Queue& queue, std::string body, Options&& options, Token&& token = {}) {
+template <class Token = detail::DefaultToken>
+auto async_request(const Queue& queue, std::string body, RequestOptions options = {}, Token&& token = {}) {
   return detail::initiate<RequestOutcome>(
-      detail::CancellationPolicy::for_write(),
-      detail::take_options<RequestOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_write(), std::move(options),
       [queue, body = std::move(body)](const RequestOptions& all, auto answer) {
         queue.request_async(body, all, std::move(answer), RunOn::any_thread);
       },
@@ -179,11 +169,10 @@ auto async_request(const Queue& queue, std::string body, Options&& options, Toke
 }
 
 /// `Queue::send_request`. The options are required, for their timeout.
-template <class Token = detail::DefaultToken, std::convertible_to<RequestOptions> Options = RequestOptions>
-auto async_send_request(const Queue& queue, std::string body, Options&& options, Token&& token = {}) {
+template <class Token = detail::DefaultToken>
+auto async_send_request(const Queue& queue, std::string body, RequestOptions options, Token&& token = {}) {
   return detail::initiate<Sent>(
-      detail::CancellationPolicy::for_write(),
-      detail::take_options<RequestOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_write(), std::move(options),
       [queue, body = std::move(body)](const RequestOptions& all, auto answer) {
         queue.send_request_async(body, all, std::move(answer), RunOn::any_thread);
       },
@@ -191,11 +180,10 @@ auto async_send_request(const Queue& queue, std::string body, Options&& options,
 }
 
 /// `Queue::outcome`.
-template <class Token = detail::DefaultToken, std::convertible_to<OutcomeOptions> Options = OutcomeOptions>
-auto async_outcome(const Queue& queue, MessageId id, Options&& options, Token&& token = {}) {
+template <class Token = detail::DefaultToken>
+auto async_outcome(const Queue& queue, MessageId id, OutcomeOptions options = {}, Token&& token = {}) {
   return detail::initiate<RequestOutcome>(
-      detail::CancellationPolicy::for_read(),
-      detail::take_options<OutcomeOptions, Token>(std::forward<Options>(options)),
+      detail::CancellationPolicy::for_read(), std::move(options),
       [queue, id](const OutcomeOptions& all, auto answer) {
         queue.outcome_async(id, all, std::move(answer), RunOn::any_thread);
       },
@@ -204,7 +192,7 @@ auto async_outcome(const Queue& queue, MessageId id, Options&& options, Token&& 
 
 /// `Delivery::done`.
 template <class Token = detail::DefaultToken>
-auto async_done(const Queue& queue, Delivery delivery, std::string result, Attributes attributes,
+auto async_done(const Queue& queue, Delivery delivery, std::string result, Attributes attributes = {},
                 Token&& token = {}) {
   return detail::initiate<Deleted>(
       [queue, delivery = std::move(delivery), result = std::move(result),
@@ -216,7 +204,7 @@ auto async_done(const Queue& queue, Delivery delivery, std::string result, Attri
 
 /// `Queue::done` by receipt.
 template <class Token = detail::DefaultToken>
-auto async_done(const Queue& queue, std::string receipt, std::string result, Attributes attributes,
+auto async_done(const Queue& queue, std::string receipt, std::string result, Attributes attributes = {},
                 Token&& token = {}) {
   return detail::initiate<Deleted>(
       [queue, receipt = std::move(receipt), result = std::move(result),
@@ -263,12 +251,10 @@ auto async_erase(const Queue& queue, Which which, Token&& token = {}) {
 }
 
 /// `Delivery::nack`, `Queue::nack`.
-template <detail::Deliveries Which, class Token = detail::DefaultToken,
-          std::convertible_to<NackOptions> Options = NackOptions>
-auto async_nack(const Queue& queue, Which which, Options&& options, Token&& token = {}) {
+template <detail::Deliveries Which, class Token = detail::DefaultToken>
+auto async_nack(const Queue& queue, Which which, NackOptions options = {}, Token&& token = {}) {
   return detail::initiate<detail::Settled<Returned, Which>>(
-      [queue, which = std::move(which),
-       options = detail::take_options<NackOptions, Token>(std::forward<Options>(options))](auto answer) {
+      [queue, which = std::move(which), options = std::move(options)](auto answer) {
         queue.nack_async(which, options, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
@@ -296,7 +282,7 @@ auto async_release_in(const Queue& queue, Which which, Milliseconds delay, Token
 
 /// `Delivery::reject`, `Queue::reject`.
 template <detail::Deliveries Which, class Token = detail::DefaultToken>
-auto async_reject(const Queue& queue, Which which, std::string reason, Token&& token = {}) {
+auto async_reject(const Queue& queue, Which which, std::string reason = {}, Token&& token = {}) {
   return detail::initiate<detail::Settled<Deleted, Which>>(
       [queue, which = std::move(which), reason = std::move(reason)](auto answer) {
         queue.reject_async(which, reason, std::move(answer), RunOn::any_thread);
@@ -314,125 +300,86 @@ auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&
       std::forward<Token>(token));
 }
 
-// The same operations with the default options. The last arguments are `{}`, a token, both or neither.
+// The same operations with a token and the default options.
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<SendOptions, Next, Rest...>
-auto async_send(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_send(queue, std::move(body), detail::Defaults<SendOptions>(),
-                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<SendOptions> Token>
+auto async_send(const Queue& queue, std::string body, Token&& token) {
+  return peerq::async_send(queue, std::move(body), {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<BatchOptions, Next, Rest...>
-auto async_send_each(const Queue& queue, std::vector<Message> messages, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_send_each(queue, std::move(messages), BatchOptions(),
-                                detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<BatchOptions> Token>
+auto async_send_each(const Queue& queue, std::vector<Message> messages, Token&& token) {
+  return peerq::async_send_each(queue, std::move(messages), {}, std::forward<Token>(token));
 }
 
-template <class T, class Codec, class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<SendOptions, Next, Rest...>
-auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value, Next&& next = {},
-                Rest&&... rest) {
-  return peerq::async_send(queue, value, detail::Defaults<SendOptions>(),
-                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <class T, class Codec, detail::TokenInsteadOf<SendOptions> Token>
+auto async_send(const TypedQueue<T, Codec>& queue, const std::type_identity_t<T>& value, Token&& token) {
+  return peerq::async_send(queue, value, {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<SendOptions, Next, Rest...>
-auto async_publish(const Topic& topic, std::string body, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_publish(topic, std::move(body), detail::Defaults<SendOptions>(),
-                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<SendOptions> Token>
+auto async_publish(const Topic& topic, std::string body, Token&& token) {
+  return peerq::async_publish(topic, std::move(body), {}, std::forward<Token>(token));
 }
 
-template <class T, class Codec, class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<SendOptions, Next, Rest...>
-auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value, Next&& next = {},
-                   Rest&&... rest) {
-  return peerq::async_publish(topic, value, detail::Defaults<SendOptions>(),
-                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <class T, class Codec, detail::TokenInsteadOf<SendOptions> Token>
+auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t<T>& value, Token&& token) {
+  return peerq::async_publish(topic, value, {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<BatchOptions, Next, Rest...>
-auto async_publish_each(const Topic& topic, std::vector<Message> messages, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_publish_each(
-      topic, std::move(messages), BatchOptions(),
-      detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<BatchOptions> Token>
+auto async_publish_each(const Topic& topic, std::vector<Message> messages, Token&& token) {
+  return peerq::async_publish_each(topic, std::move(messages), {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<ReceiveOptions, Next, Rest...>
-auto async_receive(const Queue& queue, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_receive(queue, detail::Defaults<ReceiveOptions>(),
-                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<ReceiveOptions> Token>
+auto async_receive(const Queue& queue, Token&& token) {
+  return peerq::async_receive(queue, {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<ReceiveOptions, Next, Rest...>
-auto async_receive_and_delete(const Queue& queue, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_receive_and_delete(
-      queue, detail::Defaults<ReceiveOptions>(),
-      detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<ReceiveOptions> Token>
+auto async_receive_and_delete(const Queue& queue, Token&& token) {
+  return peerq::async_receive_and_delete(queue, {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<ReceiveOptions, Next, Rest...>
-auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, Next&& next = {},
-                        Rest&&... rest) {
-  return peerq::async_receive_from(
-      node, std::move(queues), detail::Defaults<ReceiveOptions>(),
-      detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<ReceiveOptions> Token>
+auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, Token&& token) {
+  return peerq::async_receive_from(node, std::move(queues), {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<TransactOptions, Next, Rest...>
-auto async_transact(QueueService& node, Transaction transaction, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_transact(node, std::move(transaction), detail::Defaults<TransactOptions>(),
-                               detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<TransactOptions> Token>
+auto async_transact(QueueService& node, Transaction transaction, Token&& token) {
+  return peerq::async_transact(node, std::move(transaction), {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<RequestOptions, Next, Rest...>
-auto async_request(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_request(queue, std::move(body), detail::Defaults<RequestOptions>(),
-                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<RequestOptions> Token>
+auto async_request(const Queue& queue, std::string body, Token&& token) {
+  return peerq::async_request(queue, std::move(body), {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<OutcomeOptions, Next, Rest...>
-auto async_outcome(const Queue& queue, MessageId id, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_outcome(queue, id, detail::Defaults<OutcomeOptions>(),
-                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<OutcomeOptions> Token>
+auto async_outcome(const Queue& queue, MessageId id, Token&& token) {
+  return peerq::async_outcome(queue, id, {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<Attributes, Next, Rest...>
-auto async_done(const Queue& queue, Delivery delivery, std::string result, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_done(queue, std::move(delivery), std::move(result), Attributes(),
-                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<Attributes> Token>
+auto async_done(const Queue& queue, Delivery delivery, std::string result, Token&& token) {
+  return peerq::async_done(queue, std::move(delivery), std::move(result), {}, std::forward<Token>(token));
 }
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<Attributes, Next, Rest...>
-auto async_done(const Queue& queue, std::string receipt, std::string result, Next&& next = {},
-                Rest&&... rest) {
-  return peerq::async_done(queue, std::move(receipt), std::move(result), Attributes(),
-                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::TokenInsteadOf<Attributes> Token>
+auto async_done(const Queue& queue, std::string receipt, std::string result, Token&& token) {
+  return peerq::async_done(queue, std::move(receipt), std::move(result), {}, std::forward<Token>(token));
 }
 
-template <detail::Deliveries Which, class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<NackOptions, Next, Rest...>
-auto async_nack(const Queue& queue, Which which, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_nack(queue, std::move(which), detail::Defaults<NackOptions>(),
-                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::Deliveries Which, detail::TokenInsteadOf<NackOptions> Token>
+auto async_nack(const Queue& queue, Which which, Token&& token) {
+  return peerq::async_nack(queue, std::move(which), {}, std::forward<Token>(token));
 }
 
-template <detail::Deliveries Which, class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<std::string, Next, Rest...>
-auto async_reject(const Queue& queue, Which which, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_reject(queue, std::move(which), std::string(),
-                             detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+template <detail::Deliveries Which, detail::TokenInsteadOf<std::string> Token>
+auto async_reject(const Queue& queue, Which which, Token&& token) {
+  return peerq::async_reject(queue, std::move(which), {}, std::forward<Token>(token));
 }
 
 void async_send(const Queue&, std::vector<Message>, auto&&...) = delete;  // Use async_send_each.
@@ -440,38 +387,32 @@ void async_publish_batch(const Topic&, auto&&...) = delete;               // Use
 
 // pointer_pair.hpp explains these.
 
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<SendOptions, Next, Rest...>
-void async_send(const Queue&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<SendOptions, Next, Rest...>
-void async_publish(const Topic&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<RequestOptions, Next, Rest...>
-void async_request(const Queue&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
-template <detail::TextValue T, class Codec, class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<SendOptions, Next, Rest...>
-void async_send(const TypedQueue<T, Codec>&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
-template <detail::TextValue T, class Codec, class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<SendOptions, Next, Rest...>
-void async_publish(const TypedTopic<T, Codec>&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
-template <class Which, class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<Attributes, Next, Rest...>
-void async_done(const Queue&, Which, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
+template <detail::TokenInsteadOf<SendOptions> Token>
+void async_send(const Queue&, detail::PointerPair, Token&&) = delete;
+template <detail::TokenInsteadOf<SendOptions> Token>
+void async_publish(const Topic&, detail::PointerPair, Token&&) = delete;
+template <detail::TokenInsteadOf<RequestOptions> Token>
+void async_request(const Queue&, detail::PointerPair, Token&&) = delete;
+template <detail::TextValue T, class Codec, detail::TokenInsteadOf<SendOptions> Token>
+void async_send(const TypedQueue<T, Codec>&, detail::PointerPair, Token&&) = delete;
+template <detail::TextValue T, class Codec, detail::TokenInsteadOf<SendOptions> Token>
+void async_publish(const TypedTopic<T, Codec>&, detail::PointerPair, Token&&) = delete;
+template <class Which, detail::TokenInsteadOf<Attributes> Token>
+void async_done(const Queue&, Which, detail::PointerPair, Token&&) = delete;
 template <class Token = detail::DefaultToken>
-void async_send(const Queue&, detail::PointerPair, SendOptions, Token&& = {}) = delete;
+void async_send(const Queue&, detail::PointerPair, SendOptions = {}, Token&& = {}) = delete;
 template <class Token = detail::DefaultToken>
-void async_publish(const Topic&, detail::PointerPair, SendOptions, Token&& = {}) = delete;
+void async_publish(const Topic&, detail::PointerPair, SendOptions = {}, Token&& = {}) = delete;
 template <class Token = detail::DefaultToken>
-void async_request(const Queue&, detail::PointerPair, RequestOptions, Token&& = {}) = delete;
+void async_request(const Queue&, detail::PointerPair, RequestOptions = {}, Token&& = {}) = delete;
 template <class Token = detail::DefaultToken>
 void async_send_request(const Queue&, detail::PointerPair, RequestOptions, Token&& = {}) = delete;
 template <detail::TextValue T, class Codec, class Token = detail::DefaultToken>
-void async_send(const TypedQueue<T, Codec>&, detail::PointerPair, SendOptions, Token&& = {}) = delete;
+void async_send(const TypedQueue<T, Codec>&, detail::PointerPair, SendOptions = {}, Token&& = {}) = delete;
 template <detail::TextValue T, class Codec, class Token = detail::DefaultToken>
-void async_publish(const TypedTopic<T, Codec>&, detail::PointerPair, SendOptions, Token&& = {}) = delete;
+void async_publish(const TypedTopic<T, Codec>&, detail::PointerPair, SendOptions = {}, Token&& = {}) = delete;
 template <class Which, class Token = detail::DefaultToken>
-void async_done(const Queue&, Which, detail::PointerPair, Attributes, Token&& = {}) = delete;
+void async_done(const Queue&, Which, detail::PointerPair, Attributes = {}, Token&& = {}) = delete;
 template <class Which, class Token = detail::DefaultToken>
 void async_reject(const Queue&, Which, detail::PointerPair, Token&& = {}) = delete;
 

@@ -418,54 +418,9 @@ using Settled = std::conditional_t<std::is_same_v<Which, Delivery>, T, std::vect
 template <class Which>
 concept Deliveries = std::is_same_v<Which, Delivery> || std::is_same_v<Which, std::vector<Delivery>>;
 
-/// Whether the token is one that coroutines await, or an adapter of one, such as `as_tuple(use_awaitable)`.
-template <class Token>
-inline constexpr bool is_awaited = std::is_same_v<Token, DefaultToken>;
-template <template <class...> class Adapter, class... Inner>
-inline constexpr bool is_awaited<Adapter<Inner...>> = (is_awaited<Inner> || ...);
-template <class Executor>
-inline constexpr bool is_awaited<boost::asio::use_awaitable_t<Executor>> = true;
-#if BOOST_VERSION >= 108600
-template <class Clock, class Traits>
-inline constexpr bool is_awaited<boost::asio::partial_cancel_after<Clock, Traits>> = true;
-template <class Clock, class Traits>
-inline constexpr bool is_awaited<boost::asio::partial_cancel_at<Clock, Traits>> = true;
-#endif
-
-/// The options of a call that gives none. Unlike a temporary of the caller's, they are safe.
-template <class Options>
-struct Defaults : Options {};
-
-/// Before version 13, g++ copies the members of a braced temporary in a `co_await` bit by bit, and destroys
-/// both copies (GCC bug 99576). That happens before the call, so a library can only refuse the temporary.
-template <class Options, class Token, class Given>
-Options take_options(Given&& given) {
-#if !defined(__clang__) && __GNUC__ < 13
-  static_assert(!std::is_same_v<Given, Options> || !is_awaited<std::remove_cvref_t<Token>>,
-                "peerq: g++ before version 13 corrupts temporary options in a co_await. Declare them as a "
-                "variable, and pass that without std::move");
-#endif
-  return std::forward<Given>(given);
-}
-
-/// Matches `{}` better than an options struct does, which g++ 12 would corrupt inside a `co_await`.
-enum class NoOptions : std::uint8_t {};
-
-/// The last arguments of a call that gives no options: `{}`, a token, both or neither.
-template <class Options, class Next, class... Rest>
-concept OmitsOptions = (std::same_as<Next, NoOptions> && sizeof...(Rest) <= 1) ||
-                       (!std::convertible_to<Next, Options> && sizeof...(Rest) == 0);
-
-/// Returns the token among such arguments.
-inline DefaultToken token_among(NoOptions) { return {}; }
-template <class Token>
-Token&& token_among(Token&& token) {
-  return std::forward<Token>(token);
-}
-template <class Token>
-Token&& token_among(NoOptions, Token&& token) {
-  return std::forward<Token>(token);
-}
+/// A completion token in the place where a call could also have its options.
+template <class Token, class Options>
+concept TokenInsteadOf = !std::convertible_to<Token, Options>;
 
 }  // namespace peerq::detail
 

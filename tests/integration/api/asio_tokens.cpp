@@ -88,13 +88,14 @@ TEST_CASE("an Asio operation needs neither options nor a token", "[api][asio]") 
   });
 }
 
-// g++ 12 would corrupt an options struct that is made of the braces.
-TEST_CASE("empty braces are safe as options in a co_await", "[api][asio]") {
+TEST_CASE("options may be temporaries in a co_await", "[api][asio]") {
   Scene scene;
   run([&]() -> asio::awaitable<void> {
-    (co_await async_send(scene.queue, "hello", {}, use_awaitable)).value();
+    const std::string id(100, 'x');
+    (co_await async_send(scene.queue, "hello", {.correlation_id = id}, use_awaitable)).value();
     (co_await async_publish(scene.topic, "hello", {}, use_awaitable)).value();
-    const auto got = co_await async_receive(scene.queue, {}, use_awaitable);
+    const auto got = co_await async_receive(scene.queue, {.wait = 1s});
+    CHECK(got.value().at(0).correlation_id() == id);
     (co_await async_nack(scene.queue, got.value().at(0), {}, use_awaitable)).value();
   });
   CHECK(scene.queue.statistics().value().sent == 2);

@@ -34,7 +34,6 @@ using Deferred = decltype(std::declval<asio::steady_timer&>().async_wait(asio::d
 
 RETURN_A_BOOL = "Return a bool such as `code == 0`"
 NEVER_RUNS = "returns work that would never run"
-NAME_THE_OPTIONS = "Declare them as a variable"
 GIVE_A_UNIT = "write peerq::RateLimit::per_second"
 
 # A compiler reports each type once, so no type is in two cases.
@@ -78,12 +77,6 @@ WRONG_PARAMETERS = [
     ("auto c = Names(q).consume({}, [](std::stop_token, Name) {});",
      "TakesValueAndOptionalDeliveryAndStopToken"),
 ]
-# These are refused only by the compilers that corrupt them.
-TEMPORARY_OPTIONS = [
-    "(void)peerq::async_receive(q, {.wait = 1s});",
-    '(void)peerq::async_send(q, "", peerq::SendOptions{.priority = 9}, asio::use_awaitable);',
-    '(void)peerq::async_request(q, "", {.timeout = 1s}, asio::as_tuple(asio::deferred));',
-]
 ACCEPTED = [
     *map(consumer_of, VERDICTS),
     "auto c = Names(q).consume(typed_handler<GrpcStatus>);",
@@ -94,6 +87,9 @@ ACCEPTED = [
     "(void)peerq::async_receive(q, {});",
     "(void)peerq::async_receive(q, {.wait = 1s}, asio::use_future);",
     "peerq::async_receive(q, {.wait = 1s}, [](auto) {});",
+    "(void)peerq::async_receive(q, {.wait = 1s});",
+    '(void)peerq::async_send(q, "", peerq::SendOptions{.priority = 9}, asio::use_awaitable);',
+    '(void)peerq::async_request(q, "", {.timeout = 1s}, asio::as_tuple(asio::deferred));',
 ]
 # Most of an error is the list of the other overloads. Quoted source lines, which are indented, do not count.
 LINES_MAX = 30
@@ -128,16 +124,11 @@ def check_wrong_parameters(command: list[str]) -> None:
 def main(*arguments: str) -> None:
     command = list(arguments)
     macros = subprocess.check_output([command[0], "-dM", "-E", "-xc++", os.devnull], text=True)
-    refused, accepted = list(REFUSED), list(ACCEPTED)
     if "__clang__" in macros:
         command.append("-ferror-limit=0")
-    if "__clang__" not in macros and re.search(r"__GNUC__ 1[12]$", macros, re.MULTILINE):
-        refused += [(statement, NAME_THE_OPTIONS) for statement in TEMPORARY_OPTIONS]
-    else:
-        accepted += TEMPORARY_OPTIONS
-    check_refused(command, refused)
+    check_refused(command, REFUSED)
     check_wrong_parameters(command)
-    output = diagnostics(command, accepted)
+    output = diagnostics(command, ACCEPTED)
     assert not output, output
 
 

@@ -30,8 +30,7 @@ namespace asio = boost::asio;
 namespace http = boost::beast::http;
 
 asio::awaitable<void> send_greeting(peerq::Queue queue) {
-  const peerq::SendOptions options;  // named: see peerq/asio.hpp about g++ 12
-  const auto sent = co_await peerq::async_send(queue, "hello", options, asio::use_awaitable);
+  const auto sent = co_await peerq::async_send(queue, "hello", asio::use_awaitable);
   sent.value();
 }
 
