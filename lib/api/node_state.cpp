@@ -14,7 +14,6 @@
 #include "api/open/directory_server.hpp"
 #include "call/completion.hpp"
 #include "call/guard/exception_guard.hpp"
-#include "call/guard/interruptible_call.hpp"
 #include "call/inline.hpp"
 #include "call/meters.hpp"
 #include "consumer/overtakes.hpp"
@@ -65,12 +64,7 @@ NodeState::~NodeState() {
   new (std::nothrow) std::shared_ptr<ThreadRegistry>(std::move(consumer_threads_));
 }
 
-/// After such an `exit`, the directory is left as after a kill.
-bool NodeState::is_stranded() const noexcept {
-  if (os::process_id() != owner_) return true;
-  const node::ExceptionGuard* const left = node::InterruptibleCall::left_by_exit();
-  return left != nullptr && left == core().environment().guard.get();
-}
+bool NodeState::is_stranded() const noexcept { return os::process_id() != owner_; }
 
 void NodeState::call(const std::shared_ptr<node::Request>& request, Milliseconds timeout) {
   if (Error error = check_request(*request); error != errc::ok) {

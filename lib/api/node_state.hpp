@@ -238,7 +238,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   bool ended() const noexcept { return root_.ended_.load(std::memory_order_relaxed); }
 
   /// Whether the caller would wait for ever for the node's threads and locks: it is in a fork of the process
-  /// that opened the node, or its thread has called `exit` in the middle of a call. Calls fail with `forked`.
+  /// that opened the node. Calls fail with `forked`.
   bool is_stranded() const noexcept;
 
  private:

@@ -9,7 +9,6 @@
 #include "call/batches.hpp"
 #include "call/completion.hpp"
 #include "call/guard/adapters.hpp"
-#include "call/guard/interruptible_call.hpp"
 #include "os/process_id.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/port/signals.hpp"
@@ -167,7 +166,6 @@ void Client::call(const std::shared_ptr<Request>& request) {
   request->holds_caller = true;
   if (has_own_node_ && request->shard == memory_shard) {
     // Blocking signals, as below, would take a third of the time of a direct call to a `memory` queue.
-    const node::InterruptibleCall interruptible(environment().guard.get());
     if (send_to_memory(request)) return;
     submit(request);
   } else if (config_.directory == nullptr || !os::is_main_thread()) {

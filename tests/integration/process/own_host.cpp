@@ -1,7 +1,6 @@
 // The calls of a `Client::open` whose own process is the host.
 
 #include <pthread.h>
-#include <unistd.h>
 
 #include <array>
 #include <atomic>
@@ -10,7 +9,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <cstdlib>
 #include <future>
 #include <memory>
 #include <optional>
@@ -69,15 +67,6 @@ struct ParkingThread final : Observer {
   }
 
   std::atomic<std::thread::id> id{};
-};
-
-/// Exits as a signal handler might, while its creator's thread runs the step that parks a message.
-struct ExitInStep final : Observer {
-  void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
-    if (event == NodeEvent::message_parked && std::this_thread::get_id() == creator) std::exit(1);
-  }
-
-  const std::thread::id creator = std::this_thread::get_id();
 };
 
 /// Finds the guard of each node that the client opens.
@@ -386,36 +375,6 @@ TEST_CASE("own host: a process exits while its node has calls, and keeps their s
   REQUIRE(host.succeeds());
   Client next = scene.open();
   CHECK(drain_bodies(next.open_queue("jobs").value()) == numbers_below(4));
-  CHECK(next.close());
-}
-
-TEST_CASE("own host: an exit in the middle of a call to a memory queue does not wait for it", "[process]") {
-  const bool is_closed = GENERATE(true, false);
-  CAPTURE(is_closed);
-  const Scene scene;
-  ForkedProcess host([&] {
-    static const bool closes = is_closed;
-    static std::optional<Client> client =
-        Client::open(
-            {.data_dir = scene.path, .observer = std::make_shared<ExitInStep>(), .allow_memory_queues = true})
-            .value();
-    std::atexit([] {
-      ::alarm(8);  // Waiting for the node takes at least 10 s.
-      if (closes) (void)client->close();
-      client.reset();
-      ::_exit(0);
-    });
-    client->declare_queue("jobs").value().send("kept").value();
-    const Queue fast = client->declare_queue("fast", {.durability = Durability::memory}).value();
-    for (int tries = 0; tries < 100; ++tries) {
-      fast.send("poison").value();
-      fast.reject(fast.receive().value().at(0).receipt()).value();
-    }
-    throw std::runtime_error("the caller has never run the step");
-  });
-  REQUIRE(host.succeeds());
-  Client next = scene.open();
-  CHECK(drain_bodies(next.open_queue("jobs").value()) == std::vector<std::string>{"kept"});
   CHECK(next.close());
 }
 
