@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "call/inline.hpp"
-#include "os/prefetch.hpp"
 #include "os/sanitizer.hpp"
 
 namespace peerq::node {
@@ -13,7 +12,7 @@ namespace {
 void prefetch(const RequestPointer& send) noexcept {
   constexpr std::size_t cache_line = 64;
   const auto* const bytes = reinterpret_cast<const char*>(send.get());
-  for (std::size_t at = 0; at < sizeof(SendRequest); at += cache_line) os::prefetch(bytes + at);
+  for (std::size_t at = 0; at < sizeof(SendRequest); at += cache_line) __builtin_prefetch(bytes + at);
 }
 
 /// Resets the request to its initial state. It constructs a new object in place, so no field can be

@@ -55,8 +55,6 @@ class ApplicationSanitizer {
  private:
 #if defined(__SANITIZE_THREAD__)
   static constexpr bool is_instrumented = true;
-#elif defined(__has_feature)
-  static constexpr bool is_instrumented = __has_feature(thread_sanitizer);
 #else
   static constexpr bool is_instrumented = false;
 #endif

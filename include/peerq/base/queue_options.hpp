@@ -61,8 +61,7 @@ struct RetryPolicy {
 };
 
 namespace detail {
-/// The first member of a rate. It takes no number, so `.rate = 20` cannot mean 20 thousandths. With
-/// `[[no_unique_address]]`, clang 16 runs out of memory when it compiles a constant `QueueOptions`.
+/// The first member of a rate. It takes no number, so `.rate = 20` cannot mean 20 thousandths.
 struct NeedsUnit {
   NeedsUnit() = default;
   template <class Number>

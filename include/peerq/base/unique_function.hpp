@@ -19,9 +19,7 @@ class UniqueFunction<R(Arguments...)> {
  public:
   UniqueFunction() = default;
 
-  // For an argument such as `{.field = variable}`, clang 16 deduces `void&`, which would be a hard error in
-  // the constraint. The second parameter rejects it earlier.
-  template <class F, class = std::remove_reference_t<F>*>
+  template <class F>
     requires(!std::is_same_v<std::decay_t<F>, UniqueFunction> && std::is_invocable_r_v<R, F&, Arguments...>)
   // Implicit, as in std::function. The constraint keeps it from hiding the move constructor.
   // NOLINTNEXTLINE(google-explicit-constructor, bugprone-forwarding-reference-overload)

@@ -36,7 +36,7 @@ std::shared_ptr<GroupLease> lease_of(const DeliveryState& state, const Deliverie
     if (previous.group_id == state.group_id) return previous.group_lease;
     break;
   }
-  // NOLINTNEXTLINE(modernize-make-shared): in libstdc++ 12, that needs elements that can be copied
+  // NOLINTNEXTLINE(modernize-make-shared): in libstdc++, that needs elements that can be copied
   if (leases == nullptr) leases.reset(new GroupLease[count]);
   return {leases, leases.get() + before.size()};
 }

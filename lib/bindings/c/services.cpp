@@ -132,11 +132,9 @@ CertificateOptions read_certificate_options(const peerq_options* given) {
   return options;
 }
 
-/// Not inlined: with the address sanitizer, clang 16 miscompiles the path of an exception in its caller.
 template <class Service>
-[[gnu::noinline]] std::unique_ptr<ServiceHandle> service_handle(Result<Service> opened,
-                                                                std::unique_ptr<ServiceLog> log,
-                                                                bool uses_tls = false) {
+std::unique_ptr<ServiceHandle> service_handle(Result<Service> opened, std::unique_ptr<ServiceLog> log,
+                                              bool uses_tls = false) {
   auto handle = std::make_unique<ServiceHandle>();
   const auto service = std::make_shared<Service>(std::move(opened).value());
   handle->service = std::make_shared<OpenService>(service, std::move(log));

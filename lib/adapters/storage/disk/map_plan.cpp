@@ -18,13 +18,8 @@ namespace peerq::storage {
 
 namespace {
 
-// The thread sanitizer leaves a program little address space. clang announces it only as a feature.
-#if defined(__has_feature)
-#if __has_feature(thread_sanitizer)
-#define PEERQ_THREAD_SANITIZER
-#endif
-#endif
-#if defined(__SANITIZE_THREAD__) || defined(PEERQ_THREAD_SANITIZER)
+// The thread sanitizer leaves a program little address space.
+#ifdef __SANITIZE_THREAD__
 constexpr std::uint64_t state_map_max = std::uint64_t{64} << 30;
 constexpr std::uint64_t log_map_max = std::uint64_t{16} << 30;
 /// The largest map of the state of one store of many.

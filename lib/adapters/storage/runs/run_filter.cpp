@@ -1,7 +1,6 @@
 #include "adapters/storage/runs/run_filter.hpp"
 
 #include "os/checksum/checksum.hpp"
-#include "os/prefetch.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::storage {
@@ -49,8 +48,8 @@ std::string RunFilter::build(std::uint64_t run, std::uint32_t segment,
 void RunFilter::prefetch(std::uint64_t hash) const noexcept {
   // A line is not aligned, so it may span two cache lines.
   const std::byte* line = bytes_.data() + offset_of(hash);
-  os::prefetch(line);
-  os::prefetch(line + line_size - 1);
+  __builtin_prefetch(line);
+  __builtin_prefetch(line + line_size - 1);
 }
 
 RunFilter::Answer RunFilter::test(std::uint64_t hash) const noexcept {

@@ -13,7 +13,6 @@
 
 #include "adapters/storage/runs/sort_key.hpp"
 #include "os/checksum/checksum.hpp"
-#include "os/prefetch.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/rows/group_rows.hpp"
@@ -49,8 +48,8 @@ class HashedTable {
     /// Items in key order are scattered in memory, so it loads the following ones ahead of time.
     void advance() noexcept {
       if (++at + 16 >= order->size()) return;
-      os::prefetch(&table->item((*order)[at + 16]));
-      os::prefetch(key_text(table->item((*order)[at + 8]).key).data());
+      __builtin_prefetch(&table->item((*order)[at + 16]));
+      __builtin_prefetch(key_text(table->item((*order)[at + 8]).key).data());
     }
   };
 
