@@ -179,7 +179,7 @@ Result<Milliseconds> read_duration(std::string_view text, Milliseconds bare_unit
     const auto unit =
         size_of_unit(duration_units, part->unit, bare ? static_cast<std::uint64_t>(bare_unit.count()) : 0);
     if (unit == 0) return not_a_value(text, kind);
-    if (part->unit == "m" && previous_unit == 0 && rest.empty() && text.find('M') != text.npos) {
+    if (part->unit == "m" && previous_unit == 0 && rest.empty() && text.contains('M')) {
       return unreadable(text, fmt::format("is ambiguous; write {:g}m for minutes or {:g}d for months",
                                           part->value(), part->value() * 30));
     }

@@ -37,7 +37,7 @@ std::string_view host_name_problem(std::string_view name) {
   if (name.ends_with('.')) return "ends with a dot; leave it out, also in the peer's address";
   if (name.starts_with("*.")) {
     name.remove_prefix(2);
-    if (name.find('.') == name.npos || name.find('_') != name.npos)
+    if (!name.contains('.') || name.contains('_'))
       return "would match no host: a wildcard needs two more labels without underscores, "
              "as in *.queue.example";
   }
@@ -55,9 +55,9 @@ std::string_view host_name_problem(std::string_view name) {
 
 Result<std::string> read_certificate_host(const std::string& text) {
   std::string host = text;
-  const auto url = os::Url::parse(text.find("://") == text.npos ? "tls://" + text : text);
+  const auto url = os::Url::parse(text.contains("://") ? text : "tls://" + text);
   if (url && !url->has_user_query_or_fragment && url->path.size() <= 1) host = url->host;
-  if (const auto ip = canonical_ip_text(host); ip && host.find('\0') == host.npos) {
+  if (const auto ip = canonical_ip_text(host); ip && !host.contains('\0')) {
     if (*ip != "0.0.0.0" && *ip != "::") return *ip;
     return peerq::detail::input::unreadable(text,
                                             "is only for listening; name the hosts that others connect to");

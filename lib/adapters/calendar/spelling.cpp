@@ -48,7 +48,7 @@ std::string with_short_names(std::string field) {
       " monday tuesday wednesday thursday friday saturday sunday";
   for (std::size_t at = 0; (at = field.find_first_of(letters, at)) != field.npos;) {
     const std::string word = field.substr(at, field.find_first_not_of(letters, at) - at);
-    const bool is_name = word.size() > 3 && names.find(" " + word) != names.npos;
+    const bool is_name = word.size() > 3 && names.contains(" " + word);
     if (is_name) field.erase(at + 3, word.size() - 3);
     at += is_name ? 3 : word.size();
   }

@@ -201,7 +201,7 @@ Result<DeliveryWindow> read_window(std::string_view text) {
   for (std::string word; words >> word;) {
     // No zone has a comma in its name, or begins with the name of a day.
     const std::string start = word.substr(0, word.find('-'));
-    if (zone.empty() && word.find(',') == word.npos && weekday_bits(start) == 0)
+    if (zone.empty() && !word.contains(',') && weekday_bits(start) == 0)
       zone = word;
     else
       days += (days.empty() ? "" : " ") + word;

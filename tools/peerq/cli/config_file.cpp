@@ -50,7 +50,7 @@ void refuse_doubtful_value(const ConfigSetting& setting) {
     refuse_usage(
         fmt::format("the value of {} has {}; remove it, or quote the value to keep it", setting.key, found));
   for (const char* mark : {is_prose ? " ;" : ";", " //", "\t//", " /* ", is_prose ? "\t;" : "# "}) {
-    if ((" " + setting.value).find(mark) == std::string::npos) continue;
+    if (!(" " + setting.value).contains(mark)) continue;
     refuse_usage(
         fmt::format("the value of {} seems to end in a comment; begin a comment with \" #\", "
                     "or quote the value to keep all of it",
