@@ -9,7 +9,5 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$" AND CMAKE_SIZEOF_VOID_P EQU
   set_property(SOURCE checksum.cpp avx2.cpp avx512.cpp TARGET_DIRECTORY peerq_core
     PROPERTY COMPILE_DEFINITIONS PEERQ_X86_VARIANTS)
   set_property(SOURCE avx2.cpp TARGET_DIRECTORY peerq_core APPEND PROPERTY COMPILE_OPTIONS -mavx2)
-  # GCC 12 warns about its own AVX-512 intrinsics (its bug 105593).
-  set_property(SOURCE avx512.cpp TARGET_DIRECTORY peerq_core APPEND PROPERTY COMPILE_OPTIONS -mavx512f
-    "$<$<CXX_COMPILER_ID:GNU>:-Wno-uninitialized;-Wno-maybe-uninitialized>")
+  set_property(SOURCE avx512.cpp TARGET_DIRECTORY peerq_core APPEND PROPERTY COMPILE_OPTIONS -mavx512f)
 endif()
