@@ -155,7 +155,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<std::uint64_t> kick_all(std::uint32_t max_messages = 1'000) const;
   /// Ends the retry delays of these messages, and returns how many had one (S124). They keep their receive
   /// counts. Other messages are skipped, also those that their sender has delayed. Batches are as for `kick`.
-  /// **Errors** as `kick`; not_supported: at its first use in a cluster, a peer has not reported its version.
+  /// **Errors** as `kick`.
   Result<std::uint64_t> retry_now(std::span<const MessageId> ids) const;
   /// As `retry_now`, for all messages. It reads through the queue's listing, so a user needs the rights
   /// `look` and `manage`. The timeout applies to each step. It cannot be a session request.

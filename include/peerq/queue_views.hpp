@@ -185,7 +185,7 @@ struct GroupSummary {
   /// In a FIFO queue: when the retry delay of the group's first message ends.
   std::optional<std::chrono::system_clock::time_point> held_until = {};
   /// The ready message at which the group has stopped, if it is parked or has `held_until`. `Queue::get`
-  /// tells why. A server of 0.5.0 does not report it.
+  /// tells why.
   std::optional<MessageId> blocked_by = {};
 };
 

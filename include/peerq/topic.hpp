@@ -83,8 +83,7 @@ struct Subscription {
   DeduplicationScope deduplication_scope = DeduplicationScope::queue;
   /// It has a limit and the policy `drop_oldest`, so it can discard messages that were acknowledged.
   bool drops_oldest = false;
-  /// For messages that name none; `limits::expiry_max` if the queue has none. Empty if it is not known,
-  /// because the server runs 0.5.0.
+  /// For messages that name none; `limits::expiry_max` if the queue has none.
   std::optional<Milliseconds> time_to_live = {};
 };
 

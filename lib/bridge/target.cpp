@@ -143,8 +143,7 @@ Error Target::describe_topic(Client& client) {
     return {errc::queue_not_found, fmt::format("the target topic \"{}\" has no subscriber", name_)};
   auto limiting = std::make_shared<QueueHandle>(*Access::handle(Access::target(*topic)));
   limiting->limits_time_to_live = true;
-  limiting_topic_ = Access::topic(Access::queue(std::move(limiting)));
-  topic_ = std::move(*topic);
+  topic_ = Access::topic(Access::queue(std::move(limiting)));
   is_fifo_ = description->type == QueueType::fifo;
   subscribers_ = std::move(description->subscriptions);
   limits_.drops_oldest = std::ranges::any_of(subscribers_, &Subscription::drops_oldest);
@@ -184,30 +183,15 @@ Confirmation Target::objection_to(const BridgeMessage& message) const {
                                 engine::size_text(*limit))}};
 }
 
-/// A message's time-to-live replaces those of all its queues, so it is left out if that of one may be
-/// shorter.
+/// In a send, a message's time-to-live replaces that of the queue, so it is left out if that is shorter. In a
+/// publish it only limits those of the subscribers.
 std::optional<Milliseconds> Target::time_to_live_of(const BridgeMessage& message) const {
-  if (!message.time_to_live) return std::nullopt;
-  for (std::size_t i = 0; i < subscribers_.size(); ++i) {
-    const std::optional<Milliseconds>& own = subscribers_[i].time_to_live;
-    if (filters_[i].matches(message.subject) && (!own || *own < *message.time_to_live)) return std::nullopt;
-  }
+  if (queue_ && subscribers_.front().time_to_live < message.time_to_live) return std::nullopt;
   return message.time_to_live;
 }
 
-/// Whether a subscriber would keep the message for too long without its time-to-live, and another with it.
-/// Such a publish ends the target's way back to the last release, so no other is sent like it.
-bool Target::needs_separate_times(const BridgeMessage& message) const {
-  if (!message.time_to_live || time_to_live_of(message)) return false;
-  for (std::size_t i = 0; i < subscribers_.size(); ++i) {
-    if (filters_[i].matches(message.subject) && subscribers_[i].time_to_live > message.time_to_live)
-      return true;
-  }
-  return false;
-}
-
 /// The subject travels as an attribute.
-Message Target::outgoing(BridgeMessage message, std::string_view device, bool has_separate_times) const {
+Message Target::outgoing(BridgeMessage message, std::string_view device) const {
   const std::uint64_t limit = size_limit(message.subject).value_or(0);
   const auto add_if_it_fits = [&](std::string_view key, std::string_view value) {
     const std::size_t size = size_of(message.body, message.attributes) + key.size() + value.size();
@@ -218,8 +202,7 @@ Message Target::outgoing(BridgeMessage message, std::string_view device, bool ha
   const auto sent_at = std::chrono::duration_cast<Milliseconds>(message.sent_at.time_since_epoch());
   add_if_it_fits(bridge_sent_at_attribute, std::to_string(sent_at.count()));
   if (is_fifo_ && message.group_id.empty()) message.group_id = source_name_;
-  const std::optional<Milliseconds> time_to_live =
-      has_separate_times ? message.time_to_live : time_to_live_of(message);
+  const std::optional<Milliseconds> time_to_live = time_to_live_of(message);
   return {.body = std::move(message.body),
           .options = {.time_to_live = time_to_live,
                       .attributes = std::move(message.attributes),
@@ -236,8 +219,6 @@ void Target::send(std::vector<BridgeMessage> batch, const TargetSendOptions& opt
   messages.reserve(batch.size());
   sent.items.reserve(batch.size());
   std::set<std::string> waiting_groups;
-  const bool has_separate_times =
-      std::ranges::any_of(batch, [this](const BridgeMessage& one) { return needs_separate_times(one); });
   for (std::size_t i = 0; i < batch.size(); ++i) {
     BridgeMessage& message = batch[i];
     Confirmation& confirmation = sent.confirmations[i];
@@ -247,19 +228,18 @@ void Target::send(std::vector<BridgeMessage> batch, const TargetSendOptions& opt
       confirmation = objection_to(message);
       if (is_source_fifo_ && confirmation.fate == Fate::retry) waiting_groups.insert(message.group_id);
     } else {
-      messages.push_back(outgoing(std::move(message), options.device, has_separate_times));
+      messages.push_back(outgoing(std::move(message), options.device));
       sent.items.push_back({i, is_fifo_ ? messages.back().options.group_id : std::string()});
     }
   }
   if (messages.empty()) return sent.answer(std::move(sent.confirmations));
   const BatchOptions call{.timeout = options.timeout};
-  const std::optional<Topic>& topic = has_separate_times ? limiting_topic_ : topic_;
-  if (options.is_repeat && topic) {
-    resend_refused<Published>(Access::target(*topic), std::move(messages.front()), call, std::move(sent));
+  if (options.is_repeat && topic_) {
+    resend_refused<Published>(Access::target(*topic_), std::move(messages.front()), call, std::move(sent));
   } else if (options.is_repeat) {
     resend_refused<Sent>(*queue_, std::move(messages.front()), call, std::move(sent));
-  } else if (topic) {
-    topic->publish_each_async(messages, call, std::move(sent), RunOn::any_thread);
+  } else if (topic_) {
+    topic_->publish_each_async(messages, call, std::move(sent), RunOn::any_thread);
   } else {
     queue_->send_each_async(messages, call, std::move(sent), RunOn::any_thread);
   }

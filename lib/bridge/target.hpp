@@ -46,15 +46,12 @@ class Target {
   /// Why the target does not accept a message.
   Confirmation objection_to(const BridgeMessage& message) const;
   std::optional<Milliseconds> time_to_live_of(const BridgeMessage& message) const;
-  bool needs_separate_times(const BridgeMessage& message) const;
-  Message outgoing(BridgeMessage message, std::string_view device, bool has_separate_times) const;
+  Message outgoing(BridgeMessage message, std::string_view device) const;
 
   std::string name_;
-  /// Exactly one of these is set.
+  /// Exactly one of these is set. The topic has `QueueHandle::limits_time_to_live`.
   std::optional<Queue> queue_;
   std::optional<Topic> topic_;
-  /// `topic_` with `QueueHandle::limits_time_to_live`.
-  std::optional<Topic> limiting_topic_;
   bool is_fifo_ = false;
   /// The queues that store the messages. A target queue is its own only subscriber.
   std::vector<Subscription> subscribers_;

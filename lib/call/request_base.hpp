@@ -288,14 +288,9 @@ struct ShardProgress {
 struct CallResult {
   /// The error of the call. `reply` is valid if the code is `ok`.
   Error error;
-  /// Whether `error` is `corrupt` because of a single message. The shard may still serve its other messages
-  /// (S55).
-  bool is_message_corrupt = false;
+  port::ErrorCause cause = port::ErrorCause::other;
   /// Whether `error` was caused by a spread shard that is down (S85). An immediate retry would then fail too.
   bool is_shard_down = false;
-  /// Whether `error` is `queue_full` because a blocked send could not wait any longer. The text of such an
-  /// error does not say which of the queue's limits was reached (S15).
-  bool has_waited_for_capacity = false;
   engine::Reply reply;
   /// The error detail of each item. It is filled only if the batch was split into sub-requests, and only some
   /// of them failed.

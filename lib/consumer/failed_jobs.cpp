@@ -52,15 +52,6 @@ Milliseconds held_back_delay(std::uint32_t retry) {
   return std::min<Milliseconds>(held_back_delay_step * steps, held_back_delay_max);
 }
 
-/// A leader that runs 0.5.0 would retry at once, so a failed job names the delay that a newer one would give.
-/// Returns nothing if the stored policy applies as it is, or cannot be read.
-std::optional<RetryPolicy> backoff_policy(const Result<QueueOptions>& options) {
-  if (!options) return std::nullopt;
-  const RetryPolicy policy = node::retry_policy_in_force(options->retry);
-  if (policy == options->retry) return std::nullopt;
-  return policy;
-}
-
 /// A full disk may have no room for the reason. The message must return all the same.
 bool must_drop_reason(const Result<Returned>& nacked, std::string_view reason) {
   return nacked.error() == errc::storage_full && !reason.empty();
@@ -121,9 +112,7 @@ struct JobAttempt {
 /// The state of a return. The handler of the request in flight owns it.
 struct JobReturn {
   JobReturnTime time;
-  /// The messages: either deliveries, or one receipt. The requests for a receipt block.
-  std::vector<Delivery> deliveries = {};
-  std::string_view receipt = {};
+  std::vector<Delivery> deliveries;
   /// One for each message.
   std::vector<JobAttempt> attempts = {};
   FailedJob job;
@@ -132,7 +121,6 @@ struct JobReturn {
   /// Positions of the messages that are still to be nacked, and to be released.
   std::vector<std::size_t> to_nack = {};
   std::vector<std::size_t> to_release = {};
-  std::optional<RetryPolicy> backoff = {};
 
   std::vector<Delivery> deliveries_at(std::span<const std::size_t> positions) const {
     std::vector<Delivery> chosen;
@@ -201,22 +189,14 @@ void return_free_jobs(std::unique_ptr<JobReturn> work) {
                        node::CertainTask(std::move(after_pause)));
 }
 
-/// Each message gets its own delay, so that good messages drift out of a batch that keeps failing.
+/// The leader gives each message its own delay, so that good messages drift out of a batch that keeps
+/// failing.
 void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
   if (work->to_nack.empty()) return return_free_jobs(std::move(work));
   const Queue queue = work->time.for_settling();
-  const std::string_view receipt = work->receipt;
-  std::vector<Delivery> deliveries;
-  if (receipt.empty()) deliveries = work->deliveries_at(work->to_nack);
+  const std::vector<Delivery> deliveries = work->deliveries_at(work->to_nack);
   if (!std::exchange(work->job.is_quiet, true)) log_last_attempts(deliveries, work->job.reason);
-  NackOptions options{.delay = work->job.delay, .reason = work->job.reason};
-  std::vector<Milliseconds> delays;
-  if (const auto& policy = work->backoff) {
-    for (const std::size_t position : work->to_nack) {
-      const JobAttempt& one = work->attempts[position];
-      delays.emplace_back(engine::retry_delay_ms(*policy, one.receive_count, one.id, one.lease_number));
-    }
-  }
+  const NackOptions options{.delay = work->job.delay, .reason = work->job.reason};
   auto nacked = [owned = std::move(work)](const Result<ReturnedJobs>& batch) mutable {
     auto rest = std::move(owned);
     rest->set_results(rest->to_nack, batch);
@@ -226,9 +206,7 @@ void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
     rest->job.reason.clear();
     nack_counted_jobs(std::move(rest));
   };
-  if (receipt.empty()) return nack_with_delays(queue, deliveries, options, delays, std::move(nacked));
-  if (!delays.empty()) options.delay = delays.front();
-  nacked(ReturnedJobs(1, queue.nack(receipt, options)));
+  queue.nack_async(deliveries, options, std::move(nacked), RunOn::any_thread);
 }
 
 /// A nack would restart the count of expired leases, so each lease is shortened to the backoff instead. Only
@@ -322,12 +300,10 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
     for (const std::size_t position : work->to_nack)
       log_failed_job(queue, deliveries[position], work->job.reason);
   }
+  if (work->job.end != JobEnd::crashed) return nack_counted_jobs(std::move(work));
   const Queue reading = work->time.for_reading_policy();
   read_queue_options(reading, [owned = std::move(work)](const Result<QueueOptions>& options) mutable {
-    owned->backoff = backoff_policy(options);
-    if (owned->job.end == JobEnd::crashed)
-      return expire_crashed_jobs(std::move(owned), options.value_or(QueueOptions()));
-    nack_counted_jobs(std::move(owned));
+    expire_crashed_jobs(std::move(owned), options.value_or(QueueOptions()));
   });
 }
 
@@ -335,25 +311,11 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
 
 namespace peerq {
 
-// A receipt has no receive count, so the backoff follows the number of the lease, which is never lower.
 Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt, std::string_view reason) {
-  using namespace detail;
-  const auto parts = Access::handle(queue)->node->sealer().open(receipt);
-  if (!parts) return errc::invalid_receipt;
-  const engine::LeaseRef lease = parts->lease;
-  const JobAttempt attempt{{parts->queue, lease.sequence}, lease.attempt, lease.attempt};
-  ReturnedJobs returned;
-  const auto keep = [&returned](ReturnedJobs results) { returned = std::move(results); };
-  auto work = std::make_unique<JobReturn>(JobReturn{.time = JobReturnTime(queue),
-                                                    .receipt = receipt,
-                                                    .attempts = {attempt},
-                                                    .job = {.reason = std::string(reason)},
-                                                    .answer = keep,
-                                                    .results = ReturnedJobs(1, Returned()),
-                                                    .to_nack = {0}});
-  work->backoff = backoff_policy(work->time.for_reading_policy().options());
-  nack_counted_jobs(std::move(work));
-  return std::move(returned.front());
+  const detail::JobReturnTime time(queue);
+  auto nacked = time.for_settling().nack(receipt, {.reason = std::string(reason)});
+  if (!detail::must_drop_reason(nacked, reason)) return nacked;
+  return time.for_settling().nack(receipt);
 }
 
 }  // namespace peerq

@@ -15,7 +15,7 @@ DialHandler::DialHandler(std::weak_ptr<DialListener> listener, Config config,
       protocol_(protocol),
       decoder_(protocol.make_decoder()) {
   handshake_.hello = config_.hello;
-  handshake_.hello.features |= features_assumed | feature_last_release | feature_this_release;
+  handshake_.hello.features |= features_of_releases;
   entropy.fill(handshake_.hello.nonce);
 }
 
@@ -55,7 +55,10 @@ void DialHandler::on_end(const Error& why) {
 Error DialHandler::handle(DialListener& listener, port::ProtocolMessage& message) {
   if (const auto* greeting = std::get_if<port::Greeting>(&message)) return log_in(listener, *greeting);
   if (auto* welcome = std::get_if<port::Welcome>(&message)) return check_welcome(listener, *welcome);
-  if (auto* refusal = std::get_if<port::Refusal>(&message)) return std::move(refusal->error);
+  if (auto* refusal = std::get_if<port::Refusal>(&message)) {
+    listener.on_refusal(config_.link);
+    return std::move(refusal->error);
+  }
   Error error = listener.on_message(config_.link, message);
   if (const auto* ping = std::get_if<port::Ping>(&message); ping != nullptr && error.code == errc::ok)
     listener.send_on(config_.link,

@@ -37,6 +37,8 @@ class DialListener {
   virtual Error on_greeting(std::uint64_t /*link*/, const port::Greeting& /*greeting*/) { return {}; }
   /// Called when the server has accepted the login, and `Identification::check` has verified the server.
   virtual void on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) = 0;
+  /// Called before `on_end` if the server itself ends the link. Until the welcome, it gives no reason.
+  virtual void on_refusal(std::uint64_t /*link*/) {}
   /// Called for every message other than a greeting, a welcome or a refusal, even if it arrives before the
   /// welcome. Returning an error ends the link. If the message is a ping and no error is returned,
   /// `DialHandler` then sends the pong.

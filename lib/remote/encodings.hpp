@@ -33,14 +33,10 @@ inline bool is_skip(const port::Answer& answer) noexcept {
 /// A transaction has this value in `Call::wait_ms` if it is to wait for capacity until its timeout.
 inline constexpr std::int64_t transaction_waits = 1;
 
-/// A change of a user has one of these in `Call::wait_ms` (`ChangeCondition::is_unchecked`).
+/// A change of a user has one of these in `Call::wait_ms` (`ChangeCondition::is_unchecked`). A leader of
+/// 0.6.0 checks a forwarded change only if it has the second.
 inline constexpr std::int64_t user_change_unchecked = 1;
 inline constexpr std::int64_t user_change_checked = 2;
-
-/// A peer of 0.5.0 forwards neither value, although its client may have asked to keep subscriptions.
-inline bool is_unchecked_user_change(const port::Call& call, bool is_forwarded) noexcept {
-  return call.wait_ms == user_change_unchecked || (is_forwarded && call.wait_ms != user_change_checked);
-}
 
 /// Stores in `Call::wait_ms` how many calls were coalesced into this send or settlement.
 inline void set_coalesced_calls(port::Call& call, std::uint16_t calls) noexcept {
@@ -58,6 +54,7 @@ inline std::uint16_t coalesced_calls(const port::Call& call, std::size_t items) 
 /// request's error and reply. If a batch succeeds but some of its items fail, the error details of the items
 /// are sent in `answer.error.detail`, one line for each item.
 inline void encode_result(const node::Request& request, port::Answer& answer) {
+  if (answer.error != errc::ok) answer.cause = request.cause;
   const auto* transact = request.as<node::TransactRequest>();
   if (transact != nullptr && answer.error == errc::queue_deleted)
     answer.reply.count = transact->deleted_part.value_or(0);
@@ -78,10 +75,6 @@ inline void decode_result(node::Request& request) {
   if (transact != nullptr && request.error == errc::queue_full &&
       request.reply.count <= static_cast<std::uint64_t>(node::FullCause::back_pressure))
     transact->full_cause = static_cast<node::FullCause>(request.reply.count);
-  request.has_waited_for_capacity = request.error == errc::queue_full && request.error.detail.empty();
-  // The code `corrupt` can mean that one message is corrupt, or that the whole shard has stopped. Only the
-  // error's detail tells the two cases apart.
-  request.is_message_corrupt = request.error == errc::corrupt && request.error.detail.starts_with("message ");
   if (request.error != errc::ok || request.error.detail.empty()) return;
   std::string_view lines = request.error.detail;
   while (!lines.empty() && request.item_details.size() < request.reply.items.size()) {
@@ -91,11 +84,18 @@ inline void decode_result(node::Request& request) {
   request.error = {};
 }
 
-/// Returns whether the leader has refused a membership change because the cluster would lose its majority.
-/// The error's detail identifies this refusal: a peer that merely knows no leader answers with the same code
-/// `no_quorum`, but without a detail.
-inline bool is_refused_for_majority(const node::Request& request, const Error& error) {
-  return node::holds<engine::ChangeMembers>(request) && error == errc::no_quorum && !error.detail.empty();
+/// Returns why the call has failed. A server of 0.6.0 states no cause, so here alone it is read from the
+/// error's detail. A client of 0.6.0 reads the same three details, which must therefore stay as they are.
+inline port::ErrorCause cause_of(const node::Request& request, const port::Answer& answer) {
+  using enum port::ErrorCause;
+  if (answer.cause != unstated) return answer.cause;
+  const Error& error = answer.error;
+  if (error == errc::queue_full && error.detail.empty()) return waited_for_capacity;
+  if (error == errc::corrupt && error.detail.starts_with("message ")) return corrupt_message;
+  // A peer that merely knows no leader answers without a detail.
+  if (error == errc::no_quorum && !error.detail.empty() && node::holds<engine::ChangeMembers>(request))
+    return endangers_majority;
+  return other;
 }
 
 }  // namespace peerq::remote

@@ -11,17 +11,18 @@ namespace peerq::remote {
 
 /// Every release speaks protocol version 1, so a bit tells them apart. Each dialler asks for both of these,
 /// because a greeting has only the bits of the hello. It requires the first.
-inline constexpr std::uint64_t feature_last_release = std::uint64_t{1} << 14;
-inline constexpr std::uint64_t feature_this_release = std::uint64_t{1} << 15;
-
-/// Bits 0 to 4, 6 and 8 to 11. This release sends and echoes them only because 0.5.0 tests them.
-inline constexpr std::uint64_t features_assumed = 0xf5f;
+inline constexpr std::uint64_t feature_last_release = std::uint64_t{1} << 15;
+inline constexpr std::uint64_t feature_this_release = std::uint64_t{1} << 18;
+/// The bit that the last release requires of its partners. This release only sends and echoes it.
+inline constexpr std::uint64_t feature_release_before_last = std::uint64_t{1} << 14;
+inline constexpr std::uint64_t features_of_releases =
+    feature_release_before_last | feature_last_release | feature_this_release;
 
 /// The error for a partner without `feature_last_release`.
 inline Error older_release_error(const std::string& partner) {
   return {errc::version_mismatch, partner +
-                                      " runs a peerq release before 0.5.0, which is too old; upgrade it to "
-                                      "0.5.0 or later, and a running cluster to 0.5.0 first"};
+                                      " runs a peerq release before 0.6.0, which is too old; upgrade it to "
+                                      "0.6.0 or later, and a running cluster to 0.6.0 first"};
 }
 
 /// Feature bit: a send can name parts of a spread queue that must not get its messages, and the server may

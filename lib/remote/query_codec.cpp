@@ -67,8 +67,6 @@ struct QueryLayout {
     ask.question = Number;
     pair_arguments(query,
                    [&ask](const auto& argument, auto field) { convert_argument(argument, ask.*field); });
-    // A server of 0.5.0 ignores the name and answers with a page of users, so ask for the smallest.
-    if constexpr (is_query_among<Query, node::ReadPasswordHash>) ask.max = 1;
   }
 
   /// Returns null if `ask` is not this query. Copies only the strings that the query uses. A client could

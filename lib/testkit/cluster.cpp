@@ -361,7 +361,7 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.call_timeout = options_.node.call_timeout;
   parts.log_cache_bytes = options_.log_cache_bytes;
   parts.entry_versions = machine.versions;
-  if (machine.versions.newest < engine::features::private_outcomes.rules_version) {
+  if (!engine::EntryRules{machine.versions.newest}.stores_requesters()) {
     machine.upgrade_time.reset();
   } else if (!machine.upgrade_time) {
     machine.upgrade_time = detail::last_catalog_time(*parts.store);

@@ -2,7 +2,7 @@
 
 soak_table=$root/tests/properties/soak/programs.txt
 # The upgrade soak mixes this version with the last of these releases, and checks that it refuses the other.
-released_commits="9579db96 31c220f4"
+released_commits="31c220f4 e813f416"
 # These run on simulated time, so the machine's load cannot change their results.
 simulated_soaks="sim raft node model"
 

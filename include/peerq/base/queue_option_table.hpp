@@ -139,8 +139,8 @@ PEERQ_API std::span<const QueueOption> queue_option_table() noexcept;
 /// The option with this name, which must exist.
 PEERQ_API const QueueOption& queue_option(std::string_view name);
 
-/// The option that an error is about, or null. Such an error begins with its marked name.
-PEERQ_API const QueueOption* option_named_by(const Error& error);
+/// The option whose value `engine::validate` refuses, or null.
+PEERQ_API const QueueOption* first_invalid_option(const QueueOptions& options);
 
 /// The queues that the options name, which must be created first.
 PEERQ_API std::vector<std::string> queues_named_by(const QueueOptions& options);

@@ -124,6 +124,19 @@ struct CancelCall {
   bool may_ask_again = false;  ///< the caller left but may retry, so a receive keeps its leases
 };
 
+/// Tells apart failures that share an error code. The numbers are sent: never change or reuse one.
+enum class ErrorCause : std::uint8_t {
+  unstated,  ///< Only in an answer: it is a success, or its server has named no cause.
+  other,
+  /// `queue_full`: a blocked send could not wait any longer. The error does not say which of the queue's
+  /// limits was reached (S15).
+  waited_for_capacity,
+  /// `corrupt`: a single message is corrupt. The shard may still serve its other messages (S55).
+  corrupt_message,
+  /// `no_quorum`: the leader has refused a change of the members, because a majority would be lost.
+  endangers_majority,
+};
+
 /// The answer to a call. Only the fields that the call asked for are set.
 struct Answer {
   std::uint64_t number = 0;
@@ -163,6 +176,7 @@ struct Answer {
   std::optional<engine::HandoverReport> handover = {};
   /// The encoded readiness or metrics, or the password hash of the user that `list_users` names.
   SharedBytes report = {};
+  ErrorCause cause = ErrorCause::unstated;
 };
 
 /// A batch of messages from one peer to another.

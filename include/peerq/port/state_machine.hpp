@@ -121,8 +121,6 @@ class QueueMachine : public StateMachine {
   virtual engine::Depth depth(QueueId queue) = 0;
   /// Whether a receive with this attempt id may still have live leases (S21).
   virtual bool remembers(QueueId queue, std::string_view attempt_id) = 0;
-  /// Whether an entry at `now` would begin to count a message's expired leases (S71).
-  virtual bool has_repeated_expiry(Stamps now) = 0;
   /// Whether a reply is stored for this request of a session, which a retry would get (S18).
   virtual bool remembers(const engine::Origin& origin) = 0;
   /// Whether a retry of this send, with so many messages, is answered without being run (S86).

@@ -267,7 +267,9 @@ Result<void> DirectoryStore::open_format() {
   });
   journal_->raise_on_commit(state_->format());
   if (!is_replica_) formats_->set_root(&state_->format());
-  return format > directory_format ? raise_format_file(format) : Result<void>();
+  const auto stated = directory_.format();
+  if (!stated) return stated.error();
+  return format > *stated ? raise_format_file(format) : Result<void>();
 }
 
 Result<void> DirectoryStore::raise_format_file(std::uint32_t format) const {
@@ -386,6 +388,7 @@ Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Ent
                  directory_.path() + ": there is no room for the reserve of a new shard; free disk space");
   }
   DirectoryIdentity made;
+  made.format = std::min(new_directory_format, formats_->newest());
   made.identity = options.identity ? *options.identity : port::new_identity(entropy);
   std::vector<port::LogWrite> writes;
   for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
@@ -399,7 +402,7 @@ Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Ent
   identity_ = made.identity;
   // A failure is reported when the first record is written.
   if (!options.has_only_data) (void)create_clock_file(options.directory);
-  return directory_.complete();
+  return directory_.complete(made.format);
 }
 
 /// Quarantines a copy of the corrupt files. Needs twice their size: once for the copy, and once for the state

@@ -1,8 +1,7 @@
 #pragma once
-// Keeps older releases away from data that they cannot read. Each entry version above
-// `engine::entry_version_floor` has a directory format of its own. A store takes that format before it
-// stores the first entry or snapshot of the version, and rows come only from those two. Until then, the
-// last release can open it. **Source** docs/contributing/storage.md, newer entry versions.
+// Keeps older releases away from data that they cannot read. Each entry version from 10 on has a directory
+// format of its own. A store takes that format before it stores the first entry or snapshot of the version,
+// and rows come only from those two. **Source** docs/contributing/storage.md, newer entry versions.
 
 #include <atomic>
 #include <cstdint>
@@ -19,10 +18,13 @@
 namespace peerq::storage {
 
 constexpr std::uint32_t format_for_entry_version(std::uint16_t version) noexcept {
-  if (version <= engine::entry_version_floor) return directory_format;
-  return directory_format + version - engine::entry_version_floor;
+  constexpr std::uint16_t newest_in_base_format = 9;
+  if (version <= newest_in_base_format) return directory_format;
+  return directory_format + version - newest_in_base_format;
 }
 
+/// The format of a new store, which its first entry would need in any case.
+inline constexpr std::uint32_t new_directory_format = format_for_entry_version(engine::entry_version_floor);
 /// The newest format that this version reads.
 inline constexpr std::uint32_t newest_directory_format = format_for_entry_version(engine::entry_version);
 

@@ -137,7 +137,7 @@ struct Ask {
   #   9 outcome         queue, id; waits for the outcome              outcome
   #   10 usage          of the server's disk                          usage
   #   11 list users     after, max                                    users
-  #                     name: that user's password hash (from 0.6.0)  report
+  #                     name: that user's password hash               report
   #   12 cluster        the peers, as this server sees them           cluster, shards
   #   13 available      peers only: queue; waits up to max ms         count
   #   14 shard          peers only: the shard that the call names     shards
@@ -211,6 +211,8 @@ struct Answer {
   handover @17 :Data;
   # See docs/contributing/wire_formats.md, reports.
   report @18 :Data;
+  # Of an error: port::ErrorCause. 0.6.0 sends 0. It lies in the padding of the short form.
+  cause @19 :UInt8;
 
   # Columns: one element per message sent or lease settled. All but the first are null when every item has 0.
   struct Items {
@@ -237,10 +239,10 @@ struct Answer {
     id @10 :Log.Kick.Id;
     # Null if there is no source, group or note.
     extras @11 :Extras;
-    # What remains of the time-to-live in ms, or 0. 0.5.0 sends 0. The two parts fill the struct's padding.
+    # What remains of the time-to-live in ms, or 0. The two parts fill the struct's padding.
     timeToLiveLow @12 :UInt32;
     timeToLiveHigh @13 :UInt16;
-    # How many leases in a row have expired (S71). 0.5.0 sends 0. It takes the last byte of the padding.
+    # How many leases in a row have expired (S71). It takes the last byte of the padding.
     expiredLeases @14 :UInt8;
   }
 
@@ -300,7 +302,7 @@ struct Shown {
     paused @4 :Bool;
     windowClosed @5 :Bool;
     atRate @6 :Bool;
-    # The row in `counters` leaves these out, because 0.5.0 reads them from here.
+    # The row in `counters` leaves these out.
     duplicates @7 :UInt64;
   }
 

@@ -67,6 +67,7 @@ void read_answer(Answer::Reader from, std::size_t words, const SharedBytes& payl
   answer.error = {error_numbered(from.getError()), std::string(from_text(from.getDetail()))};
   answer.reply.count = from.getCount();
   answer.reply.skipped = from.getSkipped();
+  answer.cause = static_cast<port::ErrorCause>(from.getCause());
   if (from.hasItems()) read_items(from.getItems(), words, answer.reply.items);
   read_grants(from.getGrants(), words, left, answer);
   if (from.hasShown()) read_fields(from.getShown(), {words, &left}, answer);

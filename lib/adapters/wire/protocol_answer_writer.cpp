@@ -96,6 +96,7 @@ void write_answer(Answer::Builder to, const port::Answer& answer) {
   if (!answer.error.detail.empty()) to.setDetail(to_text(answer.error.detail));
   to.setCount(reply.count);
   to.setSkipped(reply.skipped);
+  to.setCause(static_cast<std::uint8_t>(answer.cause));
   if (!reply.items.empty()) write_items(to.initItems(), reply.items);
   if (!reply.grants.empty()) {
     auto grants = to.initGrants(list_size(reply.grants));

@@ -45,7 +45,7 @@ void pause_before_declaring(const NodeState& state, Milliseconds pause, const st
 Error check_declared_values(const QueueDeclaration& declaration) {
   const QueueOptions options = with_declared({}, declaration);
   Error error = engine::validate(options);
-  const QueueOption* const option = option_named_by(error);
+  const QueueOption* const option = first_invalid_option(options);
   if (option == nullptr) return error;
   const bool depends_on_others =
       !option->at_least.empty() || (option->condition != nullptr && !option->condition(options));

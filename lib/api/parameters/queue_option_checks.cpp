@@ -77,9 +77,18 @@ std::string difference(const QueueOption& option, const QueueOptions& a, const Q
 class Validation {
  public:
   explicit Validation(const QueueOptions& options)
-      : options_(options), error_(detail::check_options_known(options)) {}
+      : options_(options), error_(detail::check_options_known(options)) {
+    const auto order = in_order();
+    for (const auto* option : order) check_value(*option);
+    for (const auto* option : order) check_name(*option);
+  }
 
+  Error take() { return std::move(error_); }
+  const QueueOption* invalid_option() const noexcept { return invalid_; }
+
+ private:
   void check_value(const QueueOption& option) {
+    checked_ = &option;
     switch (option.values.unit) {
       case OptionUnit::choice: check_choice(option); break;
       case OptionUnit::weights: check_weights(option); break;
@@ -93,16 +102,16 @@ class Validation {
   }
 
   void check_name(const QueueOption& option) {
+    checked_ = &option;
     if (option.values.unit != OptionUnit::queue_name || option.field.get_name(options_).empty()) return;
     if (const Error error = engine::validate_name(option.field.get_name(options_)); error != errc::ok)
       fail({error.code, fmt::format("`{}` {}", option.name, error.detail)});
   }
 
-  Error take() { return std::move(error_); }
-
- private:
   void fail(Error error) {
-    if (error_ == errc::ok) error_ = std::move(error);
+    if (error_ != errc::ok) return;
+    error_ = std::move(error);
+    invalid_ = checked_;
   }
 
   void check_range(std::string_view what, auto value, std::uint64_t min, std::uint64_t max) {
@@ -163,6 +172,8 @@ class Validation {
 
   const QueueOptions& options_;
   Error error_;
+  const QueueOption* checked_ = nullptr;
+  const QueueOption* invalid_ = nullptr;
 };
 
 bool is_compared(const QueueOption& option) {
@@ -181,12 +192,10 @@ std::string detail::shown_option(std::string_view name, const QueueOptions& opti
   return option_checks::value_text(queue_option(name), options);
 }
 
-Error engine::v1::validate(const QueueOptions& options) {
-  option_checks::Validation validation(options);
-  const auto order = option_checks::in_order();
-  for (const auto* option : order) validation.check_value(*option);
-  for (const auto* option : order) validation.check_name(*option);
-  return validation.take();
+Error engine::v1::validate(const QueueOptions& options) { return option_checks::Validation(options).take(); }
+
+const detail::QueueOption* detail::first_invalid_option(const QueueOptions& options) {
+  return option_checks::Validation(options).invalid_option();
 }
 
 std::string engine::v1::first_difference(const QueueOptions& a, const QueueOptions& b) {

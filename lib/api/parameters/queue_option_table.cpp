@@ -163,13 +163,6 @@ const QueueOption& queue_option(std::string_view name) {
   return *found;
 }
 
-const QueueOption* option_named_by(const Error& error) {
-  for (const QueueOption& option : queue_option_table()) {
-    if (error.detail.starts_with('`' + std::string(option.name) + '`')) return &option;
-  }
-  return nullptr;
-}
-
 std::vector<std::string> queues_named_by(const QueueOptions& options) {
   std::vector<std::string> names;
   for (const QueueOption& option : queue_option_table()) {

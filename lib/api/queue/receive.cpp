@@ -206,7 +206,7 @@ void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, Con
   auto ended = [handle, answer = std::move(answer)](ReceiveRequest& finished) mutable {
     auto result =
         unless_out_of_memory<Deliveries>([&] { return deliveries_of(finished, std::span(&handle, 1)); });
-    answer(std::move(result), finished.is_message_corrupt);
+    answer(std::move(result), finished.cause == port::ErrorCause::corrupt_message);
   };
   submit(handle->node, std::move(request), whole_timeout(options, handle->timeout), options.stop,
          RunOn::any_thread, std::move(ended));
@@ -249,8 +249,9 @@ Result<Deliveries> deliveries_of(ReceiveRequest& request, std::span<const Handle
     Error error(errc::corrupt,
                 "message " + to_string(grants[i].id) + " cannot be decoded: " + view.error().text());
     if (request.home == PeerId()) (*queue)->node->core().report_damage(request.shard, error);
-    request.is_message_corrupt = grants.size() == 1;
-    if (request.is_message_corrupt) return error;
+    if (grants.size() != 1) continue;
+    request.cause = port::ErrorCause::corrupt_message;
+    return error;
   }
   return out;
 }

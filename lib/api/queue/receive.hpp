@@ -23,7 +23,7 @@ std::shared_ptr<node::ReceiveRequest> receive_request(const ReceiveOptions& opti
 Result<std::vector<Delivery>> deliveries_of(node::ReceiveRequest& request,
                                             std::span<const HandlePointer> queues);
 
-/// Gets the result of a receive, and its `node::CallResult::is_message_corrupt`.
+/// Gets the result of a receive, and whether its cause is `port::ErrorCause::corrupt_message`.
 using ConsumerAnswer = UniqueFunction<void(Result<std::vector<Delivery>>, bool)>;
 /// Like `Queue::receive_async` with `RunOn::any_thread`.
 /// An idle client may wait longer than `options.wait`.

@@ -14,6 +14,7 @@
 #include "api/queue/outgoing.hpp"
 #include "api/queue/stoppable.hpp"
 #include "call/inline.hpp"
+#include "peerq/detail/message_checks.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/import.hpp"
@@ -129,7 +130,8 @@ Error with_share_of_limit(const QueueHandle& queue, const Error& error) {
 
 /// The error of a request that failed as a whole. An atomic batch fails with the code of one message.
 Error whole_error(const QueueHandle& queue, const SendRequest& send) {
-  if (send.error == errc::queue_full && send.has_waited_for_capacity) return detail::full_error(queue);
+  if (send.error == errc::queue_full && send.cause == port::ErrorCause::waited_for_capacity)
+    return detail::full_error(queue);
   if (send.error == errc::queue_deleted && queue.is_topic) return detail::deleted_error(queue);
   return with_share_of_limit(queue, send.error);
 }
@@ -400,6 +402,14 @@ void Topic::publish_each_async(std::span<const Message> messages, const BatchOpt
                                UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
                                RunOn where) const {
   submit_messages<Published>(detail::Access::handle(target_), messages, options, std::move(answer), where);
+}
+
+Error detail::check_before_send(const Queue& queue, const Message& message) {
+  return check_message(*Access::handle(queue), message.body, message.options);
+}
+
+Error detail::check_before_send(const Topic& topic, const Message& message) {
+  return check_before_send(Access::target(topic), message);
 }
 
 }  // namespace peerq

@@ -325,15 +325,6 @@ void submit_extension(const Leases& leases, Kept kept, Milliseconds duration, On
       [kept = std::move(kept)](const node::Request& ended) { return result_of_settle<R>(ended, kept); });
 }
 
-void return_with_delays(const Leases& leases, const SettleAction& action,
-                        std::span<const Milliseconds> delays, OnSettled<Results<Returned>>&& answer) {
-  PEERQ_ASSERT(delays.empty() || delays.size() == leases.deliveries.size());
-  auto request = lease_request(leases, action);
-  for (std::size_t i = 0; request && i < delays.size(); ++i)
-    (*request)->items[i].value_ms = delays[i].count();
-  submit_settle(*leases.queue, std::move(request), std::move(answer), RunOn::any_thread);
-}
-
 /// Settles the valid receipts of a batch with one request, and fails the others one by one.
 template <class T>
 class ReceiptBatch {
@@ -383,12 +374,6 @@ void detail::note_missing(const Delivery& delivery) {
 
 bool detail::was_cancelled(const Delivery& delivery) { return Access::state(delivery)->is_cancelled.load(); }
 
-void detail::nack_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
-                              const NackOptions& options, std::span<const Milliseconds> delays,
-                              OnSettled<Results<Returned>> answer) {
-  return_with_delays({queue, deliveries}, nack_action(options), delays, std::move(answer));
-}
-
 void detail::reject_for_bridge(const Delivery& delivery, std::string_view reason, OnSettled<Deleted> answer) {
   auto request = lease_request(delivery, {engine::Verb::reject, OwnSettlement::reject, -1, reason});
   submit_settle(*Access::state(delivery)->queue, std::move(request), std::move(answer), RunOn::any_thread);
@@ -396,8 +381,12 @@ void detail::reject_for_bridge(const Delivery& delivery, std::string_view reason
 
 void detail::release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
                                  std::span<const Milliseconds> delays, OnSettled<Results<Returned>> answer) {
-  return_with_delays({queue, deliveries}, {engine::Verb::release, OwnSettlement::release}, delays,
-                     std::move(answer));
+  PEERQ_ASSERT(delays.empty() || delays.size() == deliveries.size());
+  const Leases leases{queue, deliveries};
+  auto request = lease_request(leases, {engine::Verb::release, OwnSettlement::release});
+  for (std::size_t i = 0; request && i < delays.size(); ++i)
+    (*request)->items[i].value_ms = delays[i].count();
+  submit_settle(*leases.queue, std::move(request), std::move(answer), RunOn::any_thread);
 }
 
 void detail::release_unseen(const Queue& queue, std::span<const Delivery> deliveries,

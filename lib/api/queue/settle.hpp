@@ -9,13 +9,8 @@
 
 namespace peerq::detail {
 
-/// Like `Queue::nack_async` with `RunOn::any_thread`. Unless `delays` is empty, it has a valid delay for each
-/// delivery, which replaces that of `options`.
-void nack_with_delays(const Queue& queue, std::span<const Delivery> deliveries, const NackOptions& options,
-                      std::span<const Milliseconds> delays,
-                      UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer);
-
-/// The same for a release.
+/// Like `Queue::release_async` with `RunOn::any_thread`. Unless `delays` is empty, it has a valid delay for
+/// each delivery.
 void release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
                          std::span<const Milliseconds> delays,
                          UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer);

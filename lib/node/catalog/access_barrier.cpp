@@ -33,7 +33,7 @@ void AccessBarrier::applied(const RequestPointer& request) {
 /// it. After that, a change that only grants access stops waiting. A change that takes access away still
 /// waits for each peer that could serve calls with the old rights, that is, a peer that is sending status
 /// reports and stores a replica of a spread shard. A change that may end logins waits for every peer that is
-/// sending reports. Without spread shards, version 0.5.0 reports no progress, and it ends no connections.
+/// sending reports.
 ///
 /// No change waits for a peer whose catalog has stopped, because such a peer leads no shard.
 std::optional<PeerId> AccessBarrier::awaited_peer(const Change& change) const {
@@ -43,7 +43,7 @@ std::optional<PeerId> AccessBarrier::awaited_peer(const Change& change) const {
     const bool answers = report != nullptr && context_.is_recent(report->at);
     if (server.id == context_.self) continue;
     if (answers && (report->status.view ? report->status.view->progress.applied >= change.index
-                                        : !report->status.may_lead || shards.shards.empty()))
+                                        : !report->status.may_lead))
       continue;
     const bool matters = answers && (may_end_logins(*change.request) ||
                                      (may_take_access(*change.request) && shards.names(server.id)));

@@ -13,7 +13,7 @@ namespace {
 
 /// The queues that one heartbeat moves, apart from their dead-letter queues.
 constexpr std::size_t home_moves_max = 256;
-/// The search visits every queue, and a move can wait for as long as an upgrade takes.
+/// The search visits every queue, and a move can wait for as long as a leader takes to leave.
 constexpr auto waiting_move_pause = std::chrono::seconds(1);
 
 }  // namespace
@@ -36,7 +36,7 @@ void HomeMover::poll() {
   }
   const auto& desired = members_.desired();
   const bool stays = desired.empty() || find_server(desired_servers(desired), context_.self) != nullptr;
-  if (!stays || !catalog_.replica.may_log(engine::features::new_homes)) {
+  if (!stays) {
     search_at_ = context_.now + waiting_move_pause;
     return;
   }

@@ -134,7 +134,9 @@ void MembershipReconciler::push(const std::shared_ptr<CommandRequest>& request) 
   std::vector<engine::PresentMember> present;
   for (const port::Server& server : actual) present.push_back({server.id, server.address, is_voter(server)});
   change.present = request->keep(std::move(present));
-  if (!context_.results.refuse(request, check(change, actual))) catalog_.intake.push(request, 8 * 1024);
+  const Error refusal = check(change, actual);
+  if (refusal == errc::no_quorum) request->cause = port::ErrorCause::endangers_majority;
+  if (!context_.results.refuse(request, refusal)) catalog_.intake.push(request, 8 * 1024);
 }
 
 /// Returns the membership changes that were admitted and are not applied yet, oldest first. The list is

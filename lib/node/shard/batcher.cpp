@@ -5,7 +5,6 @@
 #include "call/inline.hpp"
 #include "node/shard/parked_cancels.hpp"
 #include "node/shard/retry_backoff.hpp"
-#include "peerq/engine/commands/poison_rules.hpp"
 
 namespace peerq::node {
 namespace {
@@ -27,23 +26,6 @@ bool is_unpaced(const Request& request) noexcept {
 
 bool is_nack(const Request& request) noexcept {
   return request.kind == Kind::settle && request.get<SettleRequest>().verb == engine::Verb::nack;
-}
-
-bool is_awaited_send(const engine::Command& command) {
-  const auto* send = std::get_if<engine::Send>(&command.body);
-  const auto is_awaited = [](const engine::SendItem& item) { return item.outcome_until.ms != 0; };
-  return send != nullptr && std::ranges::any_of(send->items, is_awaited);
-}
-
-bool is_parking_reject(const engine::Command& command, const Replica& replica) {
-  const auto* settle = std::get_if<engine::Settle>(&command.body);
-  if (settle == nullptr || settle->verb != engine::Verb::reject) return false;
-  const auto may_park = [](const engine::SettleItem& item) {
-    return item.value_ms == engine::reject_may_park;
-  };
-  if (std::ranges::none_of(settle->items, may_park)) return false;
-  const engine::QueueConfig* const queue = replica.queues->config(settle->queue);
-  return queue != nullptr && engine::rejects_park_groups(queue->options);
 }
 
 /// Lets `emplace_back` construct a request's command in place, because a command is costly to move.
@@ -125,15 +107,7 @@ bool Batcher::propose() {
   ticker_.stamped_at = context.now;
   timers_.convert(commands_, replica_.stamper->stamped_offset());
   if (replica_.queues != nullptr) replacements_.convert(commands_, header.stamps.wall);
-  std::uint16_t wanted = engine::version_needed(commands_);
-  // An application without users keeps its way back to the last release.
-  if (!view_.catalog().permissions->users().empty() && std::ranges::any_of(commands_, is_awaited_send))
-    wanted = std::max(wanted, engine::features::private_outcomes.rules_version);
-  if (replica_.queues != nullptr && replica_.queues->has_repeated_expiry(header.stamps))
-    wanted = std::max(wanted, engine::features::expiry_counts.rules_version);
-  if (std::ranges::any_of(commands_, [this](const auto& one) { return is_parking_reject(one, replica_); }))
-    wanted = std::max(wanted, engine::features::parking_rejects.rules_version);
-  header.version = replica_.reach_entry_version(wanted);
+  header.version = replica_.reach_entry_version(engine::version_needed(commands_, context.entry_versions));
   // The one exception to the floor: only the old rules extend a large FIFO group in a single entry.
   const Request* const only = entry.requests.size() == 1 ? entry.requests.front().get() : nullptr;
   if (only != nullptr && is_unpaced(*only)) header.version = engine::entry_version_base;

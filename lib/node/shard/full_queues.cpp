@@ -126,7 +126,7 @@ TransactionRefusal explain_refusal(port::QueueMachine& machine, const TransactRe
   TransactionRefusal refusal{.error = explain_reply(errc::queue_full, transact.reply.detail)};
   // If a topic's subscriber was full, the engine's error already names that queue. The refusal is final,
   // because a publish never waits for a subscriber.
-  if (transact.reply.detail.starts_with(engine::subscriber_error_prefix)) return refusal;
+  if (transact.reply.is_refused_by_subscriber) return refusal;
   std::optional<std::pair<Shortage, std::uint64_t>> best;
   for (const TransactRequest::Part& part : transact.parts) {
     const auto demand = demand_of(machine, part);
@@ -150,8 +150,8 @@ void mention_parked(port::QueueMachine& machine, Request& send) {
   };
   if (send.error == errc::queue_full && has_parked(send.queue)) {
     send.error = full_queue_error(machine, send.queue);
-    // If this flag stayed set, the API would replace the error's text by its own, which lacks the advice.
-    send.has_waited_for_capacity = false;
+    // With its cause, the API would replace the error's text by its own, which lacks the advice.
+    send.cause = port::ErrorCause::other;
   }
   if (send.error != errc::ok) return;
   for (std::size_t i = 0; i < send.reply.items.size(); ++i) {

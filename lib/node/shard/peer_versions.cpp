@@ -7,14 +7,14 @@ namespace peerq::node {
 Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
   if (command.traits().callers != engine::Callers::clients) return {};
   Replica& replica = shard.replica;
-  const engine::Feature feature = engine::feature_of(command.body);
+  const Context& context = shard.services.context;
+  const engine::Feature feature = context.entry_versions.feature_of(command.body);
   if (replica.may_log(feature)) return {};
   const auto refusal = [&feature](const std::string& reason) {
     return Error(errc::not_supported, std::string(feature.name) +
                                           " need a version that supports them on every peer, but " + reason);
   };
   const std::string is_older = " has reported an older one; upgrade it";
-  const Context& context = shard.services.context;
   std::string silent;
   for (const port::Server& server : replica.group->members()) {
     // In a spread shard, a member is a replica, and its `address` field holds the id of its peer.

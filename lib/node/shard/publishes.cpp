@@ -49,8 +49,6 @@ Error PublishPlan::add_message(const engine::QueueConfig& topic, Outgoing& sent,
   // A sender can set the subject attribute directly, to any length. Truncating the subject is safe, because
   // no filter has a prefix that is longer than the limit.
   item.subject = as_bytes(port::subject_in(*message).substr(0, limits::subject_size_max));
-  if (item.time_to_live_max_ms != 0 && !shard_.replica.may_log(engine::features::subscriber_times))
-    item.time_to_live_max_ms = 0;
   std::size_t copies = 0;
   bool needs_content_id = false;
   std::string_view unique_subscriber;

@@ -85,7 +85,7 @@ bool ReplacementDelays::restart_window(QueueId target, engine::SendItem& item) {
   }
   if (!is_longer || !common) return false;
   if (differs) {
-    item.restarts_window = replica_.may_log(engine::features::subscriber_times);
+    item.restarts_window = true;
   } else {
     item.due = now_ + *common;
   }

@@ -240,7 +240,7 @@ class Replica {
   /// version never decreases.
   std::uint16_t entry_version() const noexcept {
     const Context& context = services_.context;
-    return std::max({engine::entry_version_floor, entry_version_,
+    return std::max({context.entry_versions.floor, entry_version_,
                      std::min(context.peer_record->cluster_version(), context.entry_versions.newest)});
   }
   /// Records that all members of the shard can read this entry version. In the main store, the members are

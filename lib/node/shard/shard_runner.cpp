@@ -375,7 +375,7 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
     if (error != errc::ok && received != nullptr && received->erase)
       error = {errc::outcome_unknown,
                "the messages were deleted, but could not be returned: " + error.text()};
-    request->is_message_corrupt = error == errc::corrupt && !messages.empty();
+    if (error == errc::corrupt && !messages.empty()) request->cause = port::ErrorCause::corrupt_message;
     request->error = std::move(error);
     const auto finish = [executor = context_.executor, request](bool /*is_stopped*/) {
       Done done{request};

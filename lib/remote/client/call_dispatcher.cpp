@@ -140,7 +140,7 @@ bool is_leaders_verdict(const Request& request, const port::Answer& answer, Stea
   // The server's timeout ends at most this long before the caller's deadline (`left_ms` in calls.cpp).
   constexpr auto deadline_margin = std::chrono::milliseconds(100);
   if (!node::is_for_node(request)) return false;
-  return is_refused_for_majority(request, answer.error) || answer.is_shard_down ||
+  return cause_of(request, answer) == port::ErrorCause::endangers_majority || answer.is_shard_down ||
          (answer.error == errc::outcome_unknown && request.deadline <= now + deadline_margin);
 }
 

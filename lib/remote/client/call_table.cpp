@@ -28,7 +28,7 @@ void share_result(const PendingCall& call) {
   for (const node::RequestPointer& member : call.members) {
     if (batch.error != errc::ok) {
       member->error = batch.error;
-      member->has_waited_for_capacity = batch.has_waited_for_capacity;
+      member->cause = batch.cause;
       continue;
     }
     member->stamped_at = batch.stamped_at;

@@ -118,6 +118,7 @@ void take_answer(Request& request, port::Answer&& answer, const ServerTime& time
   auto* const query = request.as<node::QueryRequest>();
   const bool lacks_result =
       query != nullptr && answer.error.code == errc::ok && !decode_query_result(answer, *query);
+  request.cause = cause_of(request, answer);
   request.error = std::move(answer.error);
   request.reply = std::move(answer.reply);
   request.stamped_at = time.to_local(answer.stamped_at);

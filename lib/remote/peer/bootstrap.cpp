@@ -62,6 +62,8 @@ struct QueryPath {
   /// for the whole cluster at which any member may answer. It is empty for an ordinary address, and for a
   /// service address without records.
   std::string record = {};
+  /// Whether the peer has refused the hello or the login of the latest round.
+  bool has_refused_login = false;
 };
 
 /// Resolves several addresses at once.
@@ -118,6 +120,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
         paths_(std::move(paths)) {
     config_.transports.clear();
     config_.on_waiting = nullptr;
+    for (QueryPath& path : paths_) path.has_refused_login = false;
   }
 
   /// Blocks until all peers have answered or the time is up. Returns a result for each of `peers`. This peer
@@ -168,7 +171,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     /// Whether the login was accepted, and the query waits for `choose_admitters`. It then does not count as
     /// unanswered.
     bool is_held = false;
-    /// What the welcome said. A member that runs 0.5.0 names no cluster.
+    /// What the welcome said.
     std::optional<ClusterId> cluster;
     bool has_quorum = false;
   };
@@ -204,7 +207,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
       if (query.result) continue;
       if (!std::exchange(query.is_held, false)) {
         query.result.emplace(no_response());
-      } else if (conflict_ || (cluster && query.cluster && query.cluster != cluster)) {
+      } else if (conflict_ || (cluster && query.cluster != cluster)) {
         query.result.emplace(Error(errc::peer_rejected, "it belongs to another cluster"));
       } else {
         chosen.push_back(i);
@@ -270,7 +273,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     if (query.result) return;
     query.is_held = true;
     query.cluster = welcome.cluster;
-    query.has_quorum = welcome.cluster && welcome.has_quorum;
+    query.has_quorum = welcome.has_quorum;
     count_answer();
   }
   void send_query(std::uint64_t link) {
@@ -296,6 +299,10 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     finish(link, std::move(*status));
     connection->close();
     return {};
+  }
+  void on_refusal(std::uint64_t link) override {
+    const std::lock_guard lock(mutex_);
+    paths_[link].has_refused_login = !queries_[link].is_logged_in;
   }
   void on_end(std::uint64_t link, const Error& why) override { finish(link, why); }
 
@@ -456,7 +463,7 @@ class ClusterDiscovery {
   }
 
   std::string describe_failure(std::size_t index, const Error& error, std::string_view rejection) const {
-    const bool is_rejection = error.code == errc::peer_rejected && error.detail.empty();
+    const bool is_rejection = error.code == errc::peer_rejected && paths_[index].has_refused_login;
     return fmt::format("{} ({})", name_of_listed(index),
                        is_rejection ? std::string(rejection) : error.text());
   }

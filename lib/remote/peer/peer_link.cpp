@@ -299,6 +299,11 @@ void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime l
   if (was_down) log(LogLevel::info, "connected");
 }
 
+void PeerLink::on_refusal(std::uint64_t id) {
+  const std::lock_guard lock(mutex_);
+  if (id == link_id_ && stage_ != Stage::ready) refused_link_ = id;
+}
+
 /// Schedules the next dial. The pause before it is random, so that peers that have lost each other do not
 /// keep dialling at the same moment.
 void PeerLink::on_end(std::uint64_t id, const Error& why) {
@@ -315,7 +320,7 @@ void PeerLink::on_end(std::uint64_t id, const Error& why) {
     const bool is_refusal = why.code == errc::peer_rejected;
     // If the login had already succeeded, a refusal can only mean that this peer has been removed.
     is_removal = is_refusal && stage_ == Stage::ready;
-    const bool is_early = is_refusal && why.detail.empty() && failures_ <= unlogged_refusals_max;
+    const bool is_early = is_refusal && refused_link_ == id && failures_ <= unlogged_refusals_max;
     const bool is_unwanted = is_refusal && failures_ > refused_failures_max;
     const std::chrono::nanoseconds pause =
         is_unwanted ? refused_redial_max : std::min(redial_min * (1U << doublings), redial_max);

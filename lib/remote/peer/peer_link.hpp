@@ -77,6 +77,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   Error on_greeting(std::uint64_t id, const port::Greeting& greeting) override;
   void on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime login_sent_at) override;
   Error on_message(std::uint64_t id, port::ProtocolMessage& message) override;
+  void on_refusal(std::uint64_t id) override;
   void on_end(std::uint64_t id, const Error& why) override;
 
   void dial(SteadyTime now);
@@ -116,6 +117,8 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   mutable std::atomic<std::uint64_t> queued_bytes_{0};
   /// The number of consecutive dials that failed, or whose connection ended within `stable_link_time`.
   unsigned failures_ = 0;
+  /// The last link whose hello or login the other peer has refused.
+  std::optional<std::uint64_t> refused_link_;
   /// The last failure that was logged, so that the same failure is not logged again. A login resets it to
   /// `ok`.
   errc logged_error_ = errc::ok;

@@ -448,7 +448,7 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
     request.condition.change_id = std::exchange(request.origin.sequence, 0);
   request.condition.repeated = call.repeated && node::is_marked_when_repeated(request);
   if (request.scope == node::Scope::users)
-    request.condition.is_unchecked = is_unchecked_user_change(call, context.is_forwarded);
+    request.condition.is_unchecked = call.wait_ms == user_change_unchecked;
   if (call.first_sent_at > SteadyTime()) request.condition.first_sent_at = std::min(call.first_sent_at, now);
   request.in_order = call.in_order && request.kind == Kind::send && request.origin.session.value != 0;
   request.origin.principal = context.principal;

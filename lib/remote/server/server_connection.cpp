@@ -78,15 +78,11 @@ void ServerConnection::handle(const port::Hello& hello) {
   }
   port::Greeting& greeting = handshake_.greeting;
   if (!peer_.on_hello(hello, greeting)) return;
-  // The peer links of 0.5.0 have `feature_exclusion` instead of its release's bit. Its hellos for a bootstrap
-  // or a join have no bits, so an older peer is noticed there only by the dialling side, or at its first
-  // link.
-  if ((hello.features & (feature_last_release | feature_exclusion)) == 0 && !peer_.is_provisional())
+  if ((hello.features & feature_last_release) == 0)
     return channel_->refuse(older_release_error(hello.cluster ? "the connecting peer" : "the client"));
   handshake_.hello = hello;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);
-  greeting.features = hello.features & (features_assumed | feature_avoided_parts | feature_last_release |
-                                        feature_this_release);
+  greeting.features = hello.features & (features_of_releases | feature_avoided_parts);
   if (channel_->config().is_lone) greeting.features |= hello.features & feature_lone_server;
   calls_->set_features(greeting.features);
   channel_->config().entropy->fill(greeting.nonce);

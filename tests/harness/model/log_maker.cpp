@@ -316,7 +316,7 @@ engine::SendItem LogMaker::send_item(test::Random& dice, QueueId queue) {
   if (dice.chance(20)) item.time_to_live_ms = dice.pick<std::int64_t>({-1, -1, 1, 2, 10, 300, 1000, 4000});
   if (with_deduplication_ && dice.chance(50))
     item.deduplication_id = keep("d" + std::to_string(dice.below(5)));
-  if (with_unique_jobs_ && header_.version >= engine::entry_version_floor && dice.chance(50))
+  if (with_unique_jobs_ && header_.version >= 9 && dice.chance(50))
     std::swap(item.unique_key, item.deduplication_id);
   if (with_requests_ && dice.chance(50)) {
     const auto wait = dice.pick<std::int64_t>({-1, 0, 1, 10, 300, 4000, 60'000});

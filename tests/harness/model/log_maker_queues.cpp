@@ -104,7 +104,7 @@ QueueOptions LogMaker::some_options(test::Random& dice, std::size_t index) const
 void LogMaker::add_cancel(test::Random& dice) {
   engine::Cancel cancel;
   cancel.queue = some_queue(dice);
-  if (with_unique_jobs_ && header_.version >= engine::entry_version_floor && dice.chance(40)) {
+  if (with_unique_jobs_ && header_.version >= 9 && dice.chance(40)) {
     const engine::SendItem item = send_item(dice, cancel.queue);
     const Bytes key = dice.chance(90) ? keep("d" + std::to_string(dice.below(5))) : item.deduplication_id;
     return push(dice, engine::CancelByKey{cancel.queue, key, item.group_id});

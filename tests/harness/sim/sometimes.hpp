@@ -31,7 +31,7 @@ namespace peerq::test {
   X(fault_while_announcing) X(fault_while_sealing) X(fault_while_forwarding) X(fault_while_draining) \
   X(lease_held_across_seal) X(duplicate_found_across_seal) X(request_repeated_across_seal) \
   X(shard_holder_added) X(shard_holder_removed) X(shard_holder_replaced) X(shard_holder_drained) \
-  X(retry_refused_before_upgrade) X(batch_failed_in_part) X(dead_letter_crossed_shards) \
+  X(batch_failed_in_part) X(dead_letter_crossed_shards) \
   X(retry_after_session_refused) X(send_to_deleted_queue_refused) X(healthy_shard_served_during_fault) \
   X(instance_joined) X(instance_replaced_itself) X(zone_lost_directories) X(instance_left) \
   X(two_left_at_once) X(leaver_lost_directory) X(voters_in_three_zones) X(all_listed_lost_directories) \

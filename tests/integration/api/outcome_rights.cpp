@@ -5,7 +5,6 @@
 #include <chrono>
 #include <string>
 
-#include "harness/storage/whole_file.hpp"
 #include "integration/support/acting_user.hpp"
 #include "integration/support/awaited.hpp"
 #include "integration/support/clustered.hpp"
@@ -69,20 +68,13 @@ TEST_CASE("S77 an outcome stays private after earlier ones have been dropped", "
   CHECK(bob.outcome(his).value().kind == OutcomeKind::cancelled);
 }
 
-std::string format_of(const TemporaryDirectory& directory) {
-  return read_file(directory.inside("data/FORMAT"));
-}
-
-TEST_CASE("S77 outcomes stay private across a restart, and a user alone needs no new format", "[api]") {
+TEST_CASE("S77 outcomes stay private across a restart", "[api]") {
   const TemporaryDirectory directory("outcomes");
   const NodeOptions options{.data_dir = directory.inside("data")};
   Node node = Node::open(options).value();
   const Queue work = node.create_queue("work").value();
-  const std::string first_format = format_of(directory);
   const Queue ann = queue_of_user(node, "ann", Right::send);
-  CHECK(format_of(directory) == first_format);
   const MessageId owners = work.send_request("2", {.timeout = 1h}).value().id;
-  CHECK(format_of(directory) != first_format);
   const MessageId hers = ann.send_request("3", {.timeout = 1h}).value().id;
   for (const char* result : {"owner's", "hers"}) await_delivery(work).done(result).value();
   node.close().value();
@@ -96,7 +88,7 @@ TEST_CASE("S77 outcomes stay private across a restart, and a user alone needs no
   CHECK(again.open_queue("work").value().outcome(owners).value().result == "owner's");
 }
 
-TEST_CASE("S77 the first user cannot read the owner's earlier outcomes, which need no new format", "[api]") {
+TEST_CASE("S77 the first user cannot read the owner's earlier outcomes", "[api]") {
   const TemporaryDirectory directory("outcomes");
   const NodeOptions options{.data_dir = directory.inside("data")};
   const auto answered_request = [](Node& node) {
@@ -106,7 +98,6 @@ TEST_CASE("S77 the first user cannot read the owner's earlier outcomes, which ne
     return id;
   };
   Node node = Node::open(options).value();
-  const std::string first_format = format_of(directory);
   const MessageId before_restart = answered_request(node);
   node.close().value();
 
@@ -115,7 +106,6 @@ TEST_CASE("S77 the first user cannot read the owner's earlier outcomes, which ne
   const Queue ann = queue_of_user(again, "ann", Right::send);
   CHECK(ann.outcome(before_restart).error() == errc::permission_denied);
   CHECK(ann.outcome(after_restart).error() == errc::permission_denied);
-  CHECK(format_of(directory) == first_format);
 }
 
 TEST_CASE("S77 the owner's earlier outcome stays private from the first user after a restart or a restore",
@@ -123,13 +113,11 @@ TEST_CASE("S77 the owner's earlier outcome stays private from the first user aft
   const TemporaryDirectory directory("outcomes");
   NodeOptions options{.data_dir = directory.inside("data")};
   Node node = Node::open(options).value();
-  const std::string first_format = format_of(directory);
   const Queue work = node.create_queue("work").value();
   const MessageId id = work.send_request("?", {.timeout = 1h}).value().id;
   await_delivery(work).done("owner's").value();
   queue_of_user(node, "ann", Right::send).send("newer than the user").value();
   node.close().value();
-  CHECK(format_of(directory) == first_format);
   if (GENERATE(false, true)) {
     backup(options.data_dir, directory.inside("backup")).value();
     options.data_dir = directory.inside("restored");

@@ -131,7 +131,7 @@ TEST_CASE("every queue option and every counter is in its table") {
 TEST_CASE("each queue option passes through a log entry and a stored row") {
   for (const QueueOption& option : queue_option_table()) {
     CAPTURE(option.name);
-    check_formats(sample(option), std::max(option.entry_version, engine::entry_version_floor));
+    check_formats(sample(option), option.entry_version);
   }
 }
 
@@ -172,22 +172,23 @@ TEST_CASE(
 }
 
 TEST_CASE("the error about a queue option names it (S6, S9)") {
-  using peerq::detail::option_named_by;
   for (const QueueOption& option : queue_option_table()) {
     if (!option.values.is_number()) continue;
     CAPTURE(option.name);
     const std::uint64_t value = *option.field.get(sample(option));
     QueueOptions options;
     option.field.set(options, value);
+    const std::string mark = '`' + std::string(option.name) + '`';
     if (option.change != OptionChange::ignored)
-      CHECK(option_named_by({errc::queue_exists, engine::first_difference({}, options)}) == &option);
+      CHECK(engine::first_difference({}, options).starts_with(mark));
     const Error changed = engine::validate_change("q", {}, options, false);
-    CHECK(option_named_by(changed) == (option.change == OptionChange::fixed ? &option : nullptr));
+    CHECK(changed.detail.starts_with(mark) == (option.change == OptionChange::fixed));
 
     const bool is_choice = option.values.unit == OptionUnit::choice;
     if (option.values.max == option.field.type_max) continue;
     option.field.set(options, is_choice ? option.field.words().size() : option.values.max + 1);
-    CHECK(option_named_by(engine::validate(options)) == &option);
+    CHECK(engine::validate(options).detail.starts_with(mark));
+    CHECK(peerq::detail::first_invalid_option(options) == &option);
   }
 }
 
@@ -197,7 +198,7 @@ TEST_CASE("the list of numbered queue options has fixed bytes, and keeps unknown
   const std::string second = "\x29\x23\0\0\0\0\0\0"s;
   CHECK(peerq::detail::encode_numbered_options({}).empty());
   CHECK(peerq::detail::encode_numbered_options(of_newer_version()) == first + second);
-  check_formats(of_newer_version(), engine::entry_version_floor);
+  check_formats(of_newer_version(), 0);
   for (const std::string& malformed :
        {second + first, first + first, first.substr(0, 12), std::string(8, '\0')}) {
     QueueOptions options;

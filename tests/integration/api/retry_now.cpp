@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "harness/sim/rig.hpp"
-#include "harness/storage/whole_file.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
@@ -76,32 +75,25 @@ TEST_CASE("S124 retry_all_now reaches every page, and wakes a waiting receive") 
   CHECK(queue.statistics().value().ready == ids.size() - 1);
 }
 
-TEST_CASE("S124 retry_now works exactly when all peers are upgraded") {
-  const bool has_old_peer = GENERATE(false, true);
+TEST_CASE("S124 retry_all_now works in a cluster") {
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
-  CAPTURE(has_old_peer, placement);
+  CAPTURE(placement);
   SimRig rig(SimRig::stopped, {.full_stack = true, .spread = true});
-  if (has_old_peer) rig.set_versions(2, {.newest = engine::entry_version_floor});
   rig.start_all();
   const Queue queue = rig.node(0).create_queue("q", {.placement = placement}).value();
   send_and_fail(queue);
-  const Error error = queue.retry_all_now().error();
-  CAPTURE(error.text());
-  CHECK(error.code == (has_old_peer ? errc::not_supported : errc::ok));
-  CHECK(queue.statistics().value().ready == (has_old_peer ? 0U : 1U));
+  CHECK(queue.retry_all_now().value() == 1);
+  CHECK(queue.statistics().value().ready == 1);
 }
 
-TEST_CASE("S124 the first early retry raises the format of the directory, and survives a restart") {
+TEST_CASE("S124 an early retry survives a restart") {
   const TemporaryDirectory directory;
   const NodeOptions options{.data_dir = directory.inside("data")};
-  const auto format = [&] { return read_file(directory.inside("data/FORMAT")); };
   Node node = Node::open(options).value();
   const Queue queue = node.create_queue("q").value();
   CHECK(queue.retry_all_now().value() == 0);
   send_and_fail(queue);
-  const std::string before = format();
   CHECK(queue.retry_all_now().value() == 1);
-  CHECK(format() != before);
   REQUIRE(node.close());
   node = Node::open(options).value();
   CHECK(node.open_queue("q").value().receive().value().at(0).receive_count() == 2);

@@ -116,7 +116,7 @@ TEST_CASE("the directory of a killed process can be inspected, and nothing in it
   }
   INFO(first_damage(found));
   CHECK(found.damage_count == 0);
-  CHECK(found.format == 5);
+  CHECK(found.format == 7);
   CHECK_FALSE(found.is_backup);
   CHECK(found.cluster_id.size() == 32);
   CHECK(found.peer_id == 1);

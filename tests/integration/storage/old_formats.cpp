@@ -41,7 +41,7 @@ TEST_CASE("api node: an upgrade that was cut short by a crash is done again") {
   auto node = Node::open({.data_dir = directory}).value();
   for (const char* name : {"checkpointed.updated", "logged.updated"})
     CHECK(node.open_queue(name).value().statistics().value().ready == 6);
-  CHECK(first_line(directory + "/FORMAT") == "peerq 5");
+  CHECK(first_line(directory + "/FORMAT") == "peerq 7");
 }
 
 TEST_CASE("api node: a table that the oldest format had and is gone is damage, not an older directory") {

@@ -72,20 +72,22 @@ TEST_CASE("protocol: the current server understands frames written by version 1"
   with.hear<port::Pong>();
 }
 
-TEST_CASE("S53 protocol: the hellos of 0.5.0 get a greeting, and those of earlier releases a refusal") {
+TEST_CASE("S53 protocol: the hellos of 0.6.0 get a greeting, and those of earlier releases a refusal") {
   const auto greets = [](std::uint64_t features) {
     Conversation with;
     with.say(port::Hello{.features = features, .cluster = {}});
     return with.hear<port::Greeting>().features;
   };
-  CHECK(greets(0x5f7f) == 0x5f7f);  // a client, which tests each of these bits
-  CHECK(greets(0x20a0) == 0x20);    // a peer link
-  for (const std::uint64_t features : {0x1f7fU, 0xa0U, 0U}) {
+  // 0.6.0 requires bit 14 in the greeting.
+  CHECK(greets(0xdf7f) == 0xd020);  // a client
+  CHECK(greets(0xefff) == 0xc020);  // a peer link
+  // A client, a peer link and a joining peer of 0.5.0, and a client of 0.4.0.
+  for (const std::uint64_t features : {0x5f7fU, 0x20a0U, 0U, 0x1f7fU}) {
     Conversation with;
     with.say(port::Hello{.features = features, .cluster = {}});
     CHECK(with.hear<port::Refusal>().error.text() ==
-          "version_mismatch: the client runs a peerq release before 0.5.0, which is too old; upgrade it to "
-          "0.5.0 or later, and a running cluster to 0.5.0 first");
+          "version_mismatch: the client runs a peerq release before 0.6.0, which is too old; upgrade it to "
+          "0.6.0 or later, and a running cluster to 0.6.0 first");
     CHECK(with.next_frame().empty());
     CHECK(with.heard->has_ended());
   }
@@ -97,7 +99,7 @@ TEST_CASE("protocol: a newer client and this server speak what both know, or par
     with.say(port::Hello{.version_min = 1, .version_max = 9, .features = ~0ULL, .cluster = {}, .nonce = {}});
     const auto greeting = with.hear<port::Greeting>();
     CHECK(greeting.version == port::protocol_version_max);
-    CHECK(greeting.features == 0xdf7f);  // all but 7 and 13, which only a hello has
+    CHECK(greeting.features == 0x4'd020);  // bits 5 and 12, and those of three releases
   }
   Conversation with;
   with.say(port::Hello{.version_min = 8, .version_max = 9, .features = 0, .cluster = {}, .nonce = {}});

@@ -410,10 +410,7 @@ class Crashes(EveryWay):
     @in_every_way
     def test_a_job_that_kills_its_process_is_parked_after_ten_kills(self, way: Way) -> None:
         way.prepare(["fatal", "good"], visibility_timeout="500ms")
-        stored_format = (way.data / "FORMAT").read_bytes()
         for kills in range(10):
-            if kills < 2:
-                self.assertEqual((way.data / "FORMAT").read_bytes(), stored_format)
             worker = way.start("consume")
             wait_until(lambda: not worker.is_running(), "the worker to die")
             self.assertIn("job fatal", worker.finish(-signal.SIGKILL))

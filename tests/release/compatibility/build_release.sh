@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds a released commit from git history, with program/ added to it as an example.
-# Usage: build_release.sh fba3c0e|c47ddd2|a7d0634|2178c950|9579db96|31c220f4 DIRECTORY
+# Usage: build_release.sh fba3c0e|c47ddd2|a7d0634|2178c950|9579db96|31c220f4|e813f416 DIRECTORY
 # Afterwards DIRECTORY holds the sources, and DIRECTORY/build/release/bin has peerq and example_compatibility.
 set -eu
 release=$1
@@ -42,5 +42,8 @@ for name in $too_new; do rm examples/compatibility/$name.*; done
 [ "$release" != 31c220f4 ] || cp -p "$here/golden/sixth/content.inc" examples/compatibility
 
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$PWD"
-cmake --preset release -DPEERQ_BUILD_TESTS=OFF -DPEERQ_BUILD_BENCHMARKS=OFF
+set -- -DPEERQ_BUILD_TESTS=OFF -DPEERQ_BUILD_BENCHMARKS=OFF
+# 0.6.0 sizes its units by the machine's cores, and does not compile with every size.
+[ "$release" != e813f416 ] || set -- "$@" -DPEERQ_UNITY_SIZE=200
+cmake --preset release "$@"
 cmake --build build/release -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" -t peerq_peerq example_compatibility

@@ -131,9 +131,8 @@ TEST_CASE("a peer that starts from an old copy is rebuilt, but only with a major
 TEST_CASE("a peer whose version is too old is reported in the status and the leader's log (S53)") {
   WatchedPeers rig;
   REQUIRE(rig.close(rig.sick));
-  const Queue orders = rig.queue_at(rig.first, "orders");
-  REQUIRE(orders.retry_now(std::vector{orders.send("two").value().id}));
-  rig.set_versions(rig.sick, {.newest = engine::entry_version_floor});
+  REQUIRE(rig.queue_at(rig.first, "orders").send("two"));
+  rig.set_versions(rig.sick, {.newest = engine::entry_version_floor - 1});
   REQUIRE(rig.start(rig.sick));
   rig.send();
   rig.check_everywhere(PeerProblem::version_too_old);

@@ -3,14 +3,12 @@
 #include <vector>
 
 #include "adapters/wire/codec.hpp"
+#include "harness/sim/played_releases.hpp"
 #include "sim/scenario.hpp"
 
 namespace peerq::test {
 
 namespace {
-
-constexpr engine::EntryVersions older{.newest = engine::entry_version_floor};
-constexpr engine::EntryVersions newer{};
 
 void restart_with(SimRig& rig, std::size_t peer, const engine::EntryVersions& versions) {
   rig.set_versions(peer, versions);
@@ -41,13 +39,23 @@ std::set<std::uint16_t> logged_versions(SimRig& rig, std::size_t peer) {
 
 }  // namespace
 
+TEST_CASE("S53 a new entry has version 11, without waiting for the report of a member") {
+  SimRig rig(SimRig::stopped, {});
+  rig.form();
+  rig.kill_all();
+  for (const std::size_t peer : {0U, 1U}) REQUIRE(rig.start(peer));
+  const Queue orders = rig.create("orders");
+  REQUIRE(orders.retry_now(std::vector{orders.send("one").value().id}));
+  CHECK(logged_versions(rig, rig.await_leader()) == std::set<std::uint16_t>{11});
+}
+
 TEST_CASE("S53 a cluster writes the floor until it uses a newer feature") {
   SimRig rig(SimRig::stopped, {});
-  for (std::size_t i = 0; i < rig.size(); ++i) rig.set_versions(i, older);
+  for (std::size_t i = 0; i < rig.size(); ++i) rig.set_versions(i, older_release);
   rig.form();
   rig.create("orders");
   for (const std::size_t upgraded : {0U, 1U, 2U}) {
-    restart_with(rig, upgraded, newer);
+    restart_with(rig, upgraded, newer_release);
     // Only a leader could write entries that the others cannot read.
     rig.make_leader(upgraded);
     rig.run_for(1s);
@@ -64,7 +72,7 @@ TEST_CASE("S53 a cluster writes the floor until it uses a newer feature") {
   const Queue orders = rig.queue_at(0, "orders");
   REQUIRE(orders.retry_now(std::vector{orders.send("two").value().id}));
   CHECK(logged_versions(rig, 0) == std::set<std::uint16_t>{9, 10});
-  rig.set_versions(2, older);
+  rig.set_versions(2, older_release);
   REQUIRE(rig.start(2));
   rig.run_for(2s);
   send_order(rig);

@@ -2,7 +2,8 @@
 
 #include <vector>
 
-#include "sim/deployment/deployed_service.hpp"
+#include "harness/sim/played_releases.hpp"
+#include "sim/scenario.hpp"
 
 namespace peerq::test {
 namespace {
@@ -24,35 +25,11 @@ void start_all_peers(SimRig& rig, const engine::EntryVersions& versions) {
 
 }  // namespace
 
-TEST_CASE("cluster version: it outlasts a restart of all peers while a member stays down") {
-  DeployedService service(1, 4);
-  service.add_ready({3});
-  service.run_for(2s);
-  REQUIRE(retry_early(*service.node(0)) == errc::ok);
-  service.run_for(2s);
-  for (std::size_t i = 4; i-- > 0;) service.close(i);
-  const std::size_t restarted = GENERATE(2U, 3U);
-  for (std::size_t i = 0; i < restarted; ++i) service.start(i);
-  REQUIRE(service.run_until([&] { return service.is_ready(0); }));
-  CHECK(retry_early(*service.node(0)) == errc::ok);
-}
-
-TEST_CASE("cluster version: a leader that joined later has it, although it never met one of the members") {
-  DeployedService service(2, 4);
-  service.run_for(2s);
-  REQUIRE(retry_early(*service.node(0)) == errc::ok);
-  service.run_for(2s);
-  service.kill(0);
-  service.add_ready({3});
-  service.make_leader(3);
-  CHECK(retry_early(*service.node(3)) == errc::ok);
-}
-
 TEST_CASE("cluster version: followers remember what a feature has reached") {
   SimRig rig(SimRig::stopped, {.full_stack = true});
-  start_all_peers(rig, {.newest = engine::entry_version_floor});
+  start_all_peers(rig, older_release);
   CHECK(retry_early(rig.node(0)) == errc::not_supported);
-  start_all_peers(rig, {});
+  start_all_peers(rig, newer_release);
   REQUIRE(retry_early(rig.node(0)) == errc::ok);
   rig.run_for(2s);
   const std::size_t leader = rig.await_leader();
@@ -63,10 +40,10 @@ TEST_CASE("cluster version: followers remember what a feature has reached") {
 
 TEST_CASE("cluster version: a later release does not raise it by itself, so a peer can be rolled back") {
   SimRig rig(SimRig::stopped, {.full_stack = true});
-  start_all_peers(rig, {});
+  start_all_peers(rig, newer_release);
   REQUIRE(rig.node(0).create_queue("jobs").value().send("job"));
   const std::size_t follower = (rig.await_leader() + 1) % 3;
-  rig.set_versions(follower, {.newest = engine::entry_version_floor});
+  rig.set_versions(follower, older_release);
   rig.restart(follower);
   std::uint16_t highest = 0;
   rig.overhear([&highest](std::size_t, const port::PeerEnvelope& message) {
@@ -84,7 +61,8 @@ TEST_CASE("cluster version: a refused feature names the peer in its way, and the
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   CAPTURE(is_down, placement);
   SimRig rig(SimRig::stopped, {.full_stack = true, .spread = true});
-  rig.set_versions(2, {.newest = engine::entry_version_floor});
+  for (std::size_t peer = 0; peer < rig.size(); ++peer)
+    rig.set_versions(peer, peer == 2 ? older_release : newer_release);
   rig.start_all();
   // The replicas of the second queue have other numbers than their peers.
   for (const char* name : {"first", "second"}) {

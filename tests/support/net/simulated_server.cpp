@@ -54,7 +54,7 @@ SimulatedServer::SimulatedServer(const std::vector<std::string>& at, const Simul
 
 void SimulatedServer::serve() { server = Server::start(node, addresses, {.transports = {wire}}).value(); }
 
-void use_server_without_features(SimulatedServer& served) {
+void use_server_of_0_5(SimulatedServer& served) {
   using namespace std::chrono_literals;
   served.wire->before_send = [&served](std::span<const SharedBytes> parts) {
     const std::shared_ptr<port::ProtocolCodec> codec = wire::make_protocol_codec();
@@ -64,7 +64,7 @@ void use_server_without_features(SimulatedServer& served) {
     served.wire->silent.insert(first_address);
     served.simulation.scheduler().after(10ms, [&served, codec] {
       served.wire->silent.clear();
-      served.wire->say(codec->encode(port::Greeting()).front());
+      served.wire->say(codec->encode(port::Greeting{.features = 0x4020, .cluster = {}, .peer = {}}).front());
     });
   };
   served.wire->cut();

@@ -50,7 +50,7 @@ struct SimulatedServer {
   Client client;
 };
 
-/// From the next connection on, the server greets without features, as an old release does.
-void use_server_without_features(SimulatedServer& served);
+/// From the next connection on, the server greets as 0.5.0 does.
+void use_server_of_0_5(SimulatedServer& served);
 
 }  // namespace peerq::test

@@ -65,12 +65,12 @@ TEST_CASE("initial members: a peer that reports the id 0 is an error") {
   CHECK(open_beside(~std::uint64_t{0}, {"inproc://a", "inproc://b"}) == errc::frame_invalid);
 }
 
-TEST_CASE("S53 a bootstrap or a join ends at once at a peer of a release before 0.5.0") {
-  constexpr std::uint64_t features_of_0_4 = 0x1f7f;
-  for (const Error& error : {open_beside(features_of_0_4, {"inproc://a", "inproc://b"}),
-                             open_beside(features_of_0_4, {"inproc://b"})}) {
+TEST_CASE("S53 a bootstrap or a join ends at once at a peer of a release before 0.6.0") {
+  constexpr std::uint64_t features_of_0_5 = 0x5f7f;
+  for (const Error& error : {open_beside(features_of_0_5, {"inproc://a", "inproc://b"}),
+                             open_beside(features_of_0_5, {"inproc://b"})}) {
     CHECK(error == errc::version_mismatch);
-    CHECK(error.detail.contains("inproc://b: the server runs a peerq release before 0.5.0"));
+    CHECK(error.detail.contains("inproc://b: the server runs a peerq release before 0.6.0"));
   }
 }
 

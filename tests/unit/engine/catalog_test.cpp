@@ -434,7 +434,7 @@ TEST_CASE("S118 a forced delete updates one slice of sources, or all under an ol
   }
   SECTION("one more under an older version") {
     catalog.create_into("last", "dead");
-    --version;
+    version = 8;
   }
   CHECK_FALSE(catalog.apply(deletion, version).must_repeat());
   CHECK_FALSE(catalog.engine.find("dead"));

@@ -14,6 +14,7 @@ engine::Reply reply_with_every_field() {
   reply.items.resize(1);
   reply.grants.resize(1);
   reply.skipped = true;
+  reply.is_refused_by_subscriber = true;
   reply.count = 1;
   reply.config = engine::QueueConfig();
   reply.to_configure.resize(1);
@@ -22,16 +23,16 @@ engine::Reply reply_with_every_field() {
 
 /// The binding stops compiling when `Reply` gets a field, which `clear` and `take` must then handle.
 int count_set_fields(const engine::Reply& reply) {
-  const auto& [code, text, items, grants, skipped, count, config, to_configure] = reply;
-  return (code != errc::ok) + !text.empty() + !items.empty() + !grants.empty() + skipped + (count != 0) +
-         config.has_value() + !to_configure.empty();
+  const auto& [code, text, items, grants, skipped, by_subscriber, count, config, to_configure] = reply;
+  return (code != errc::ok) + !text.empty() + !items.empty() + !grants.empty() + skipped + by_subscriber +
+         (count != 0) + config.has_value() + !to_configure.empty();
 }
 
 TEST_CASE("taking a reply replaces every field, and clearing it resets every field") {
   engine::Reply from = reply_with_every_field();
   engine::Reply to;
   to.take(from);
-  CHECK(count_set_fields(to) == 8);
+  CHECK(count_set_fields(to) == 9);
   CHECK(from.grants.empty());
 
   from = reply_with_every_field();

@@ -6,7 +6,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
+
+#include "adapters/wire/protocol.hpp"
+#include "support/joined.hpp"
 
 namespace peerq::remote {
 
@@ -25,16 +29,43 @@ TEST_CASE("the details of a batch's items travel as the lines of a successful re
   CHECK(sent.error.detail.empty());
 }
 
-TEST_CASE("a client tells a corrupt message from a stopped shard") {
-  const Error cause(errc::corrupt, "wrong checksum");
-  node::ReceiveRequest sent;
-  sent.error = node::corrupt_message_error("jobs", {}, cause);
-  decode_result(sent);
-  CHECK(sent.is_message_corrupt);
+TEST_CASE("the cause of an error crosses the wire, whatever the error's text") {
+  using enum port::ErrorCause;
+  const auto codec = wire::make_protocol_codec();
+  const auto request = node::make_command(engine::ChangeMembers{});
+  for (const Error& error : {Error(errc::queue_full), Error(errc::corrupt, "message 1"),
+                             Error(errc::no_quorum, "not caught up")}) {
+    for (const port::ErrorCause cause : {other, waited_for_capacity, corrupt_message, endangers_majority}) {
+      request->cause = cause;
+      port::Answer answer;
+      answer.error = error;
+      encode_result(*request, answer);
+      const auto decoder = codec->make_decoder();
+      const auto frame = decoder->decode(test::joined(codec->encode(answer))).value();
+      CHECK(cause_of(*request, std::get<port::Answer>(*frame.message)) == cause);
+    }
+  }
+}
 
-  sent.error = cause;
-  decode_result(sent);
-  CHECK_FALSE(sent.is_message_corrupt);
+TEST_CASE("the cause of an error of 0.6.0 is read from its detail") {
+  using enum port::ErrorCause;
+  const auto cause = [](const node::Request& request, Error error) {
+    port::Answer answer;
+    answer.error = std::move(error);
+    return cause_of(request, answer);
+  };
+  const node::ReceiveRequest receive;
+  const Error checksum(errc::corrupt, "wrong checksum");
+  CHECK(cause(receive, node::corrupt_message_error("jobs", {}, checksum)) == corrupt_message);
+  CHECK(cause(receive, checksum) == other);
+  const node::SendRequest send;
+  CHECK(cause(send, errc::queue_full) == waited_for_capacity);
+  CHECK(cause(send, {errc::queue_full, "`max_messages` is 1"}) == other);
+  const auto change = node::make_command(engine::ChangeMembers{});
+  const Error minority(errc::no_quorum, "without peer 2 there would be 2 voters");
+  CHECK(cause(*change, minority) == endangers_majority);
+  CHECK(cause(*change, errc::no_quorum) == other);
+  CHECK(cause(send, minority) == other);
 }
 
 TEST_CASE("the id of a catalog change travels as a request number without a session") {

@@ -11,11 +11,11 @@ namespace peerq::test {
 TEST_CASE(
     "S53 a client's calls fail at once, and change nothing, if its server returns with an old release") {
   SimulatedServer served;
-  use_server_without_features(served);
+  use_server_of_0_5(served);
   const SteadyTime began = served.simulation.clock()->steady();
   const Error error = served.client.create_queue("jobs").error();
   CHECK(error == errc::version_mismatch);
-  CHECK(error.detail.contains("the server runs a peerq release before 0.5.0"));
+  CHECK(error.detail.contains("the server runs a peerq release before 0.6.0"));
   CHECK(served.simulation.clock()->steady() - began < std::chrono::seconds(3));
   CHECK(served.node.list_queues().value().empty());
 }

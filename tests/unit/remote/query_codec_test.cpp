@@ -82,7 +82,7 @@ TEST_CASE("query codec: the arguments of each query have their own fields") {
       node::ListQueues{"a", "b", 3, true},
       {.question = Question::list_queues, .name = "a", .after = "b", .max = 3, .of_topics = true}));
   CHECK(travels_as(node::ListUsers{"b", 3}, {.question = Question::list_users, .after = "b", .max = 3}));
-  CHECK(travels_as(node::ReadPasswordHash{"a"}, {.question = Question::list_users, .name = "a", .max = 1}));
+  CHECK(travels_as(node::ReadPasswordHash{"a"}, {.question = Question::list_users, .name = "a"}));
   CHECK(travels_as(node::ReadStats{}, {.question = Question::facts}));
   CHECK(travels_as(node::ReadStats{true}, {.question = Question::facts, .max = 1}));
   CHECK(travels_as(node::ReadPage{page}, {.question = Question::page, .page = page}));

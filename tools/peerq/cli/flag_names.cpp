@@ -1,5 +1,5 @@
 // The library's errors and log lines mark the options that they name with backticks. A user of the tool knows
-// these options as flags. A text without marks, as from a server of release 0.5.0, stays as it is.
+// these options as flags.
 
 #include <algorithm>
 #include <functional>

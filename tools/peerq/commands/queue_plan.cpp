@@ -14,13 +14,15 @@ namespace {
 
 [[noreturn]] void refuse_plan(std::string text) { throw Failure{{errc::invalid_argument, std::move(text)}}; }
 
-/// The window that causes this error on its own, if there is one.
-NamedOption window_causing(const Error& error, const std::vector<DeliveryWindow>& windows) {
+/// Throws the first error of the options. If a window causes it, the failure names that window.
+[[noreturn]] void refuse_options(const std::string& name, QueueOptions options, const Error& error) {
+  const std::vector<DeliveryWindow> windows = std::exchange(options.windows, {});
+  need(validate_queue(name, std::move(options)));
   for (const DeliveryWindow& window : windows) {
-    if (validate_queue("any", {.windows = {window}}).error().detail == error.detail)
-      return {"--window", window.zone};
+    if (const auto checked = validate_queue("any", {.windows = {window}}); !checked)
+      throw Failure{.error = checked.error(), .option = {"--window", window.zone}};
   }
-  return {};
+  throw Failure{error};
 }
 
 bool can_be_split(const QueueOptions& options) {
@@ -200,8 +202,7 @@ void QueuePlan::check_options(const std::string& name, QueueOptions& wanted) {
   const bool keeps_windows = now != nullptr && now->windows == wanted.windows;
   if (keeps_windows) wanted.windows.clear();
   auto checked = validate_queue(name, wanted);
-  if (!checked)
-    throw Failure{.error = checked.error(), .option = window_causing(checked.error(), wanted.windows)};
+  if (!checked) refuse_options(name, wanted, checked.error());
   wanted = std::move(*checked);
   if (keeps_windows) wanted.windows = now->windows;
 }

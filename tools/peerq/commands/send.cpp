@@ -17,6 +17,7 @@
 #include <iostream>
 #include <variant>
 
+#include "peerq/detail/message_checks.hpp"
 #include "peerq/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/options.hpp"
@@ -149,10 +150,10 @@ class BatchSender {
     }
     std::string what = fmt::format("{} failed", fmt::join(refused, ", "));
     if (last_sent != 0) what += fmt::format(" (the others up to {} were {})", name(last_sent), verb());
-    // The library's position in the batch means nothing to the user.
-    Error error = results[first].error();
-    const std::string position = fmt::format("message {}: ", first);
-    if (error.detail.starts_with(position)) error.detail.erase(0, position.size());
+    // The result of an invalid message names its position in the batch, which means nothing to the user.
+    Error error =
+        std::visit([&](const auto& to) { return detail::check_before_send(to, batch_[first]); }, target_);
+    if (error == errc::ok) error = results[first].error();
     throw Failure{{error.code, what + ": " + cause_of_error(error)}};
   }
 

@@ -32,6 +32,7 @@
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/declared_queues.hpp"
 #include "tools/peerq/commands/listeners.hpp"
+#include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/options.hpp"
 #include "tools/peerq/input/values.hpp"
 
@@ -284,8 +285,8 @@ Failure with_config_line(const Failure& failure, const StartConfig& config, cons
   const auto line = line_of_cause(failure, in_effect);
   if (!line || !is_about_setting(error)) return failure;
   const bool is_usage = error == errc::invalid_argument || error == errc::invalid_name;
-  std::string text = failure.detail_only ? error.detail : with_flag_names(error.text(), command);
-  if (is_usage && !failure.detail_only) text.erase(0, text.find(": ") + 2);
+  const std::string shown = is_usage ? cause_of_error(error) : error.text();
+  const std::string text = failure.detail_only ? error.detail : with_flag_names(shown, command);
   return config_failure(config.file.path, *line, text, error.code);
 }
 

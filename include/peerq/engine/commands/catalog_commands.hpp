@@ -195,8 +195,7 @@ struct MoveHome {
   PeerId from;
   PeerId to;
 
-  static constexpr CommandTraits traits{
-      .scope = Scope::internal, .feature = features::new_homes, .row_kind = 11};
+  static constexpr CommandTraits traits{.scope = Scope::internal, .row_kind = 11};
   static void fields(auto& self, auto visit) { visit(self.queue, self.from, self.to); }
 };
 

@@ -25,11 +25,6 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// The entry versions that a peer reads. A test lowers `newest` to play an older release.
-struct EntryVersions {
-  std::uint16_t newest = entry_version;
-};
-
 constexpr bool reads_entry_version(std::uint16_t version, std::uint16_t newest = entry_version) noexcept {
   return version != 0 && version <= newest;
 }
@@ -131,13 +126,6 @@ inline bool have_pasts(std::span<const SendItem> items) noexcept {
   return false;
 }
 
-inline bool have_subscriber_times(std::span<const SendItem> items) noexcept {
-  for (const SendItem& item : items) {
-    if (item.has_subscriber_times()) return true;
-  }
-  return false;
-}
-
 /// If `queue` is a topic, it publishes the messages (S99). So do the sends of a `Transact`.
 struct Send {
   QueueId queue;
@@ -151,9 +139,6 @@ struct Send {
                                         .fanout = Fanout::custom,
                                         .has_own_request = true};
   static void fields(auto& self, auto visit) { visit(self.queue, self.atomic, self.items); }
-  Feature feature() const noexcept {
-    return have_subscriber_times(items) ? features::subscriber_times : features::none;
-  }
 };
 
 struct Receive {
@@ -279,7 +264,6 @@ struct RetryNow {
   static constexpr CommandTraits traits{.scope = Scope::queue,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
-                                        .feature = features::early_retries,
                                         .fanout = Fanout::all_parts,
                                         .audit = "retry {1} of {0} now",
                                         .counts_messages = true,
@@ -376,12 +360,6 @@ struct Transact {
   static constexpr CommandTraits traits{
       .scope = Scope::queue, .callers = Callers::clients, .fanout = Fanout::custom, .has_own_request = true};
   static void fields(auto& self, auto visit) { visit(self.parts); }
-  Feature feature() const noexcept {
-    for (const Part& part : parts) {
-      if (have_subscriber_times(part.sends)) return features::subscriber_times;
-    }
-    return features::none;
-  }
 };
 
 enum class GroupVerb : std::uint8_t {
@@ -736,10 +714,20 @@ inline bool is_shard_recovery(const CommandBody& body) noexcept {
   return change != nullptr && change->verb == ShardVerb::recover;
 }
 
+/// How a release uses entry versions. A test changes the fields to play another release.
+struct EntryVersions {
+  /// The newest version that it reads.
+  std::uint16_t newest = entry_version;
+  std::uint16_t floor = std::min(newest, entry_version_floor);
+  Feature (*feature_of)(const CommandBody&) noexcept = engine::feature_of;
+};
+
 /// The version under which all the commands follow the current rules. It is at least the floor.
-inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
-  std::uint16_t version = entry_version_floor;
-  for (const Command& command : commands) version = std::max(version, feature_of(command.body).rules_version);
+inline std::uint16_t version_needed(std::span<const Command> commands,
+                                    const EntryVersions& versions = {}) noexcept {
+  std::uint16_t version = versions.floor;
+  for (const Command& command : commands)
+    version = std::max(version, versions.feature_of(command.body).rules_version);
   return version;
 }
 

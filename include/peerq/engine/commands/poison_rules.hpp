@@ -7,8 +7,7 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// The tag that says how a FIFO queue got its `poison`. It is a tag, because 0.5.0 keeps tags but would
-/// refuse a new option. The queues that 0.5.0 created have none.
+/// The tag that says how a FIFO queue got its `poison`. The queues that 0.5.0 created have none.
 inline constexpr const char* poison_tag = "peerq:poison";
 
 /// Whether the last attempt of a message parks its group.

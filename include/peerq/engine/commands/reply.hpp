@@ -100,6 +100,8 @@ struct Reply {
   std::vector<Grant> grants;
   /// A receive used up its skip budget: more may be deliverable in a later entry.
   bool skipped = false;
+  /// A transaction has failed because a subscriber of a topic has refused its copy. It is not transmitted.
+  bool is_refused_by_subscriber = false;
   /// Its meaning depends on the command. Only the accessors below and the codecs use it; the protocol's own
   /// meanings are in lib/remote/encodings.hpp.
   std::uint64_t count = 0;
@@ -124,6 +126,7 @@ struct Reply {
     clear_batch(items);
     clear_batch(grants);
     skipped = false;
+    is_refused_by_subscriber = false;
     count = 0;
     if (config) config.reset();
     if (!to_configure.empty()) to_configure.clear();
@@ -137,6 +140,7 @@ struct Reply {
     take_list(items, from.items);
     take_list(grants, from.grants);
     skipped = from.skipped;
+    is_refused_by_subscriber = from.is_refused_by_subscriber;
     count = from.count;
     if (config || from.config) config = std::move(from.config);
     take_list(to_configure, from.to_configure);

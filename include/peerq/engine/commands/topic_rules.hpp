@@ -53,11 +53,9 @@ inline Error wrong_kind(errc code, std::string_view name, bool is_topic) {
   return {code, in_quotes(name) + (is_topic ? " is a topic, not a queue" : " is a queue, not a topic")};
 }
 
-/// Makes sure that a `queue_not_found` names the queue. Other errors are unchanged.
+/// Gives a bare `queue_not_found` a detail that names the queue. Other errors are unchanged.
 inline Error with_queue_name(std::string_view name, const Error& error) {
-  if (error != errc::queue_not_found || error.detail == wrong_kind(error.code, name, true).detail)
-    return error;
-  return no_such_queue(name);
+  return error == errc::queue_not_found && error.detail.empty() ? no_such_queue(name) : error;
 }
 
 /// Wildcards are refused because a pattern written for another broker would silently match nothing.

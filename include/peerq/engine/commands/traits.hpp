@@ -14,9 +14,8 @@ inline namespace v1 {
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
 inline constexpr std::uint16_t entry_version = 11;
-/// The version of every new entry that needs no later one. Each peer that this release talks to reads it, and
-/// it needs no newer directory format.
-inline constexpr std::uint16_t entry_version_floor = 9;
+/// The version of every new entry that needs no later one. Each peer that this release talks to reads it.
+inline constexpr std::uint16_t entry_version_floor = 11;
 /// The version of the first release's entries, which follow none of the `EntryRules`.
 inline constexpr std::uint16_t entry_version_base = 3;
 
@@ -60,8 +59,8 @@ struct EntryRules {
 struct Feature {
   /// A plural, for the error of a cluster that is not upgraded yet.
   std::string_view name = {};
-  /// A peer that reads only older entries would misread the command.
-  std::uint16_t version = entry_version_floor;
+  /// A peer that reads only older entries would misread the command. It is 0 if no peer would.
+  std::uint16_t version = 0;
   /// The version under which the command follows the current rules. Its entry gets it if all peers read it.
   std::uint16_t rules_version = version;
 
@@ -71,18 +70,6 @@ struct Feature {
 namespace features {
 
 inline constexpr Feature none{};
-/// An operator can end retry delays (S124).
-inline constexpr Feature early_retries{"early retries", 10};
-/// A request while there are users. Without any, it must not end the way back to the last release (S77).
-inline constexpr Feature private_outcomes{"private outcomes", entry_version_floor, 11};
-/// A message's lease expires for the second time in a row (S71).
-inline constexpr Feature expiry_counts{"counts of expired leases", entry_version_floor, 11};
-/// A reject in a queue where it parks the group (S45).
-inline constexpr Feature parking_rejects{"rejects that park a group", entry_version_floor, 11};
-/// The leader leaves these fields out until all members read them, so no publish is refused (S97, S104).
-inline constexpr Feature subscriber_times{"separate times for subscribers", 11};
-/// A `memory` queue continues on another peer when its home is gone (S82).
-inline constexpr Feature new_homes{"new homes of queues", 11};
 
 }  // namespace features
 

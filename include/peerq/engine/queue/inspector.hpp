@@ -27,7 +27,6 @@ class Inspector {
       : tables_(state.tables),
         entry_(state.entry),
         queues_(state.queues),
-        timers_(state.timers),
         groups_(state.groups),
         messages_(state.messages),
         browser_(browser) {}
@@ -44,23 +43,6 @@ class Inspector {
     facts.window_closed = queue->window_closed;
     facts.at_rate = token_wait_ms(queue->config.options.rate, queue->row.bucket, now.lease) > 0;
     return facts;
-  }
-
-  /// Whether one of the first leases that have expired at `now` follows an expired one.
-  bool has_repeated_expiry(Stamps now) const {
-    if (!timers_.may_lease_be_due(now.lease)) return false;
-    const LeaseDueRow::Key end{LeaseTime::never(), QueueId{0}, Sequence{0}};
-    auto due = timers_.first_lease();
-    for (std::size_t left = limits::batch_max; left > 0 && due && due->key.at <= now.lease; --left) {
-      LeaseDueRow::Key key = due->key;
-      const QueueContext* queue = queues_.inspect(key.queue);
-      const auto row = tables_.template find<MessageRow>({key.queue, key.sequence});
-      if (queue != nullptr && row && follows_expired_lease(queue->config.options, *row, now.wall))
-        return true;
-      key.sequence = key.sequence.next();
-      due = first_between<LeaseDueRow>(tables_, key, end);
-    }
-    return false;
   }
 
   Result<Explanation> explain(QueueId id, MessageId message, Stamps now) const {
@@ -259,7 +241,6 @@ class Inspector {
   T& tables_;
   EntryContext& entry_;
   QueueCache<T>& queues_;
-  Timers<T>& timers_;
   Groups<T>& groups_;
   Messages<T>& messages_;
   Browser<T>& browser_;

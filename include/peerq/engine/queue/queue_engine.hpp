@@ -96,8 +96,6 @@ class QueueEngine {
   ParkedCounts parked(QueueId queue) const;
   /// Whether a receive with this attempt id may still have live leases (S21).
   bool remembers(QueueId queue, std::string_view attempt_id) const;
-  /// Whether an entry at `now` would begin to count a message's expired leases (S71).
-  bool has_repeated_expiry(Stamps now) const { return inspector_.has_repeated_expiry(now); }
   /// Whether a reply is stored for this request of a session (S18).
   bool remembers(const Origin& origin) const;
   /// Whether a retry of this send, with so many messages, is answered without being run (S86).

@@ -16,6 +16,7 @@
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/commands/reply_layout.hpp"
+#include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/queue/sessions.hpp"
 #include "peerq/engine/queue/settler.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
@@ -182,6 +183,8 @@ class SessionRequests {
                   "deleted the messages, so they cannot be returned again");
     reply.code = stored.code;
     reply.detail = stored.detail;
+    // The stored format has no field for this cause, but its details never change.
+    reply.is_refused_by_subscriber = stored.detail.starts_with(subscriber_error_prefix);
     reply.count = stored.count;
     reply.items = stored.items;
     for (const GivenLease& given : stored.leases) {

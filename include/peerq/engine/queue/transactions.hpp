@@ -136,6 +136,7 @@ class Transactions {
     for (const Transact::Part* part : publishes) {
       if (auto refusal = publisher_.check(queues_.require(part->queue), part->sends, demands)) {
         fail(reply, std::move(refusal->error));
+        reply.is_refused_by_subscriber = refusal->subscriber != QueueId();
         return false;
       }
     }

@@ -33,8 +33,8 @@ inline constexpr std::size_t record_header_size = 24;
 inline constexpr std::size_t hard_state_size = 24;
 /// The size of snapshot metadata without the configuration.
 inline constexpr std::size_t snapshot_header_size = 40;
-/// The format of a new directory, to which older ones are upgraded at open. Only the use of a newer
-/// feature raises it further (store_format.hpp).
+/// The format to which older directories are upgraded at open. Later formats have the same files, and
+/// differ in their entry versions (store_format.hpp).
 inline constexpr std::uint32_t directory_format = 5;
 /// The format of the first release.
 inline constexpr std::uint32_t oldest_directory_format = 3;

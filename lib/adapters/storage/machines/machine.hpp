@@ -129,7 +129,6 @@ class QueueMachineOver final
   bool remembers(QueueId queue, std::string_view attempt_id) override {
     return this->guarded([&] { return this->engine_.remembers(queue, attempt_id); });
   }
-  bool has_repeated_expiry(Stamps now) override { return read(&Engine::has_repeated_expiry, now); }
   std::uint64_t open_groups(QueueId queue, std::uint64_t max) override {
     return read(&Engine::open_groups, queue, max);
   }

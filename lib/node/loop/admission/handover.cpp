@@ -178,8 +178,7 @@ void Handover::relayed(const RequestPointer& request, Request& copy) {
     receive->epoch = granted.epoch;
     receive->epochs = granted.epochs;
   }
-  request->is_message_corrupt = copy.is_message_corrupt;
-  request->has_waited_for_capacity = copy.has_waited_for_capacity;
+  request->cause = copy.cause;
   context_.results.finish(request, std::move(error));
 }
 

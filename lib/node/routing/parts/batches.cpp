@@ -83,9 +83,8 @@ Error item_error(const node::Request& part) {
 void join_items(Router& router, const RequestPointer& whole, const Requests& parts,
                 const Positions& positions) {
   const auto has_failed = [](const RequestPointer& part) { return part->error != errc::ok; };
-  // If all sub-requests have failed, `whole` gets the error of the first. Copy `has_waited_for_capacity` from
-  // the same sub-request, because that flag tells why a `queue_full` error occurred.
-  whole->has_waited_for_capacity = parts.front()->has_waited_for_capacity;
+  // If all sub-requests have failed, `whole` gets the error of the first.
+  whole->cause = parts.front()->cause;
   for (const RequestPointer& part : parts) {
     if (has_failed(part) && whole->kind == node::Kind::send)
       node::join_later_number(part->reply, whole->reply);

@@ -287,7 +287,7 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   }
   maybe_watch(source, actions);
   if (has_grants) take_grants(*receive->request, ended, source.queue->id, source.number);
-  receive->request->is_message_corrupt = ended.is_message_corrupt;
+  receive->request->cause = ended.cause;
   if (!is_passed) return finish(receive, ended.error, actions);
   receive->passed.push_back(source.id());
   if (ended.error != errc::ok)

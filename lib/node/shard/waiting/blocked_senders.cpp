@@ -313,7 +313,7 @@ void BlockedSenders::end(Request& request, Error error) {
 
 void BlockedSenders::end_wait(Request& request) {
   if (auto* transact = request.as<TransactRequest>()) return end_transaction_wait(*transact);
-  request.has_waited_for_capacity = true;
+  request.cause = port::ErrorCause::waited_for_capacity;
   end(request, errc::queue_full);
   mention_parked(*replica_.queues, request);
 }

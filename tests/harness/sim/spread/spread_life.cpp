@@ -77,8 +77,7 @@ SpreadLife::~SpreadLife() {
   connections_.clear();
 }
 
-/// The previous version stores messages in the shared queue "dead". Early retries must be refused until the
-/// last peer is upgraded.
+/// The previous version stores messages in the shared queue "dead".
 void SpreadLife::start_and_upgrade() {
   for (const std::size_t peer : holders_.peers())
     cluster_.set_versions(peer, {.newest = engine::entry_version_floor});
@@ -96,10 +95,6 @@ void SpreadLife::start_and_upgrade() {
     send.message = to_string(id);
     send.end_us = world_.now_us();
     world_.record(std::move(send));
-    if (const auto early = dead.retry_now(std::vector{id}); early.error() != errc::not_supported)
-      return world_.violation("S53: an early retry is not refused before the upgrade: " +
-                              early.error().text());
-    world_.meet(Sometimes::retry_refused_before_upgrade);
     if (cluster_.scheduler().once_in(2)) {
       cluster_.kill(peer);
     } else {

@@ -160,8 +160,8 @@ int run(int count, char** arguments) {
       ->required()
       ->check(CLI::ExistingDirectory);
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
-  const Version refused = released_version(release_dir, "9579db96");
-  const Version released = released_version(release_dir, "31c220f4");
+  const Version refused = released_version(release_dir, "31c220f4");
+  const Version released = released_version(release_dir, "e813f416");
   const Version current{.name = "current",
                         .tool = test::program_dir() + "peerq",
                         .client = test::program_dir() + "compatibility"};

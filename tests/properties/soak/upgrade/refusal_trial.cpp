@@ -22,7 +22,7 @@ bool names_upgrade_step(const std::string& log) {
   std::string output;
   std::getline(std::ifstream(log), output, '\0');
   return output.contains("version_mismatch") &&
-         output.contains("before 0.5.0, which is too old; upgrade it to 0.5.0");
+         output.contains("before 0.6.0, which is too old; upgrade it to 0.6.0");
 }
 
 void expect_upgrade_step(const Stage& stage, const std::string& name, Words words) {

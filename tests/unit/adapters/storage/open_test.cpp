@@ -80,7 +80,7 @@ TEST_CASE("a new directory holds a configuration entry of term 1 in each durable
   CHECK(driver.store().identity().first_queue.value % (std::uint64_t{1} << 32) == 0);
   CHECK(driver.store().identity().first_queue.value != 0);
   CHECK(driver.store().usage().accepts_sends);
-  CHECK(read_file(scratch.inside("a/b/data/FORMAT")) == "peerq 5\n");
+  CHECK(read_file(scratch.inside("a/b/data/FORMAT")) == "peerq 7\n");
 }
 
 TEST_CASE("a directory keeps its identity and two directories never share one") {
@@ -263,7 +263,7 @@ TEST_CASE("whatever a crash during creation leaves, the next open makes the dire
   StoreDriver driver(data);
   REQUIRE(driver.open().has_value());
   CHECK(driver.store().log().state(data_shard)->last >= LogIndex(1));
-  CHECK(read_file(data + "/FORMAT") == "peerq 5\n");
+  CHECK(read_file(data + "/FORMAT") == "peerq 7\n");
 }
 
 TEST_CASE("a lost FORMAT does not cost the data") {

@@ -312,12 +312,12 @@ TEST_CASE("receiving a snapshot leaves the format of the directory unchanged") {
   StoreDriver driver(scratch.inside("data"));
   fill(driver);
   auto receiver = driver.store().receive(data_shard).value();
-  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 5\n");
+  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 7\n");
   for (const auto& chunk : other.chunks(data_shard)) must(receiver->put(chunk.bytes()));
-  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 5\n");
+  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 7\n");
   receiver.reset();
   driver.close();
   fs::remove(scratch.inside("data/FORMAT"));  // a crash while it was written
   must(driver.open());
-  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 5\n");
+  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 7\n");
 }

@@ -123,10 +123,10 @@ auto fields_of(auto& ask, port::Ask*) {
 }
 
 /// Times of creation are tested through the API, and the other last fields in extended_heads_test.cpp and
-/// shards_test.cpp.
+/// shards_test.cpp, and the cause in encodings_test.cpp.
 auto fields_of(auto& answer, port::Answer*) {
   auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, cluster, shards, backup, created, is_shard_down,
-         parts_to_avoid, missing_shards, spreading, handover, report] = answer;
+         parts_to_avoid, missing_shards, spreading, handover, report, cause] = answer;
   return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);
 }
 
@@ -148,7 +148,7 @@ auto fields_of(auto& item, engine::ItemReply*) {
   return std::tie(code, id, granted_ms, gone, returned, deduplicated, requester_gone);
 }
 auto fields_of(auto& reply, engine::Reply*) {
-  auto& [code, detail, items, grants, skipped, count, config, to_configure] = reply;
+  auto& [code, detail, items, grants, skipped, by_subscriber, count, config, to_configure] = reply;
   return std::tie(items, grants, skipped, count);
 }
 

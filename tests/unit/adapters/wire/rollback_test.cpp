@@ -1,5 +1,5 @@
-// A cluster can go back to 0.5.0 until it uses a feature that the upgrade page lists. So whatever this
-// release adds to a command or a row needs an entry version that 0.5.0 does not read.
+// A cluster can go back to 0.6.0 until it uses a feature that the upgrade page lists. So whatever this
+// release adds to a command or a row needs an entry version that 0.6.0 does not read.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "adapters/storage/store_format.hpp"
 #include "adapters/storage/tables/row_list.hpp"
@@ -19,18 +20,18 @@
 namespace peerq::test {
 namespace {
 
-constexpr std::uint16_t newest_released_version = 10;
+constexpr std::uint16_t newest_released_version = 11;
 
-TEST_CASE("rollback: no command or field that 0.5.0 lacks is written under one of its entry versions") {
+TEST_CASE("rollback: no command or field that 0.6.0 lacks is written under one of its entry versions") {
   std::set<std::string> entries;
   for (const CommandVariant& variant : command_variants()) {
     const engine::Command command{{}, variant.body};
     if (engine::feature_of(command.body).version <= newest_released_version)
       entries.emplace(as_text(codec().encode_entry({}, {&command, 1}).bytes()));
   }
-  // Both are facts about 0.5.0. If this fails, give the new command or field a `Feature`.
-  CHECK(engine::entry_version_floor == 9);
-  CHECK(entries.size() == 446);
+  // Both are facts about 0.6.0. If this fails, give the new command or field a `Feature`.
+  CHECK(engine::entry_version_floor == 11);
+  CHECK(entries.size() == 454);
 }
 
 /// Counts the fields of a row, also the last ones that are written only when they are used.
@@ -45,7 +46,7 @@ struct FieldCounter {
   std::size_t count = 0;
 };
 
-TEST_CASE("rollback: the rows have only the fields that 0.5.0 reads") {
+TEST_CASE("rollback: the rows have only the fields that 0.6.0 reads") {
   FieldCounter fields;
   const auto count = [&fields]<class Row>() {
     const Row row{};
@@ -56,13 +57,12 @@ TEST_CASE("rollback: the rows have only the fields that 0.5.0 reads") {
   storage::OrderedRows::for_each(count);
   // Only entries of a newer version may set a new field or fill a new table. Count those here, with that
   // version, once a test shows it.
-  constexpr std::size_t of_version_11 = 2;  // OutcomeRow::requester, MessageRow::expired_leases
-  CHECK(fields.count == 438 + of_version_11);
+  CHECK(fields.count == 440);
 }
 
 TEST_CASE("rollback: the upgrade page lists what raises each new directory format") {
-  CHECK(storage::format_for_entry_version(engine::entry_version_floor) == 5);
-  CHECK(storage::format_for_entry_version(newest_released_version) == 6);
+  for (const auto& [version, format] : {std::pair(9, 5U), {10, 6U}, {11, 7U}, {12, 8U}})
+    CHECK(storage::format_for_entry_version(static_cast<std::uint16_t>(version)) == format);
   const std::string page = read_file(source_dir() + "docs/manual/node/upgrading.md");
   for (std::uint16_t version = newest_released_version + 1; version <= engine::entry_version; ++version) {
     const std::string row = "\n| " + std::to_string(storage::format_for_entry_version(version)) + " | ";

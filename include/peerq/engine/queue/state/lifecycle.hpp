@@ -25,8 +25,8 @@ namespace peerq::engine {
 inline namespace v1 {
 namespace detail {
 
-/// Whether the lease before this one seems to have expired too (S71). A first expiry stores nothing, so that
-/// one kill does not end the rollback. The row therefore only shows that there was an earlier attempt, and
+/// Whether the lease before this one seems to have expired too (S71). A first expiry stores nothing. The row
+/// therefore only shows that there was an earlier attempt, and
 /// that no retry delay has ended within the time of two leases.
 inline bool follows_expired_lease(const QueueOptions& options, const MessageRow& row, WallTime now) noexcept {
   const auto unused = std::chrono::duration_cast<Milliseconds>(row.latest_deadline - row.deadline);

@@ -124,9 +124,6 @@ class Timers {
            far_due_.may_be_due(FarDueRow::bucket_of(entry_.wall()) + 1);
   }
 
-  /// Returns false if no lease has expired at `now`.
-  bool may_lease_be_due(LeaseTime now) const noexcept { return lease_due_.may_be_due(now); }
-
   std::optional<LeaseDueRow::Key> take_due_lease() {
     const auto due = lease_due_.first_due(tables_, entry_.lease_now());
     return due && entry_.take_due_row() ? due : std::nullopt;
