@@ -162,7 +162,10 @@ class LaneExecutor : public port::Executor {
   }
 
   void stop() final {
-    if (stopping_.exchange(true)) return stopped_.wait(false);
+    if (stopping_.exchange(true)) {
+      while (!stopped_.load()) stopped_.wait(false);  // the thread sanitizer cannot see the load in `wait`
+      return;
+    }
     for (auto& lane : lanes_) lane->request_stop();
     finish_lanes();
     stopped_.store(true);

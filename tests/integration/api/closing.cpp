@@ -4,7 +4,6 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
-#include <latch>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -17,6 +16,7 @@
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/eventually.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 namespace {
@@ -95,8 +95,8 @@ TEST_CASE("close does not succeed while a handler still occupies a thread (S93)"
   OpenedNode opened;
   const Queue queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
-  std::latch began(1);
-  std::latch may_finish(1);
+  Latch began(1);
+  Latch may_finish(1);
   const Consumer consumer(queue, [&](const Delivery&) {
     began.count_down();
     may_finish.wait();
@@ -131,7 +131,7 @@ TEST_CASE("stop and close do not wait for the call timeout when the server is go
   ServiceToClose opened("remote");
   const Queue queue = opened.service->create_queue("jobs", {.visibility_timeout = 1h}).value();
   REQUIRE(queue.send("job"));
-  std::latch server_gone(1);
+  Latch server_gone(1);
   Consumer consumer(queue, [&](const Delivery&) {
     opened.server->close();
     server_gone.count_down();

@@ -9,7 +9,6 @@
 #include <boost/asio/use_future.hpp>
 #include <catch2/catch_test_macros.hpp>
 #include <future>
-#include <latch>
 #include <memory>
 #include <optional>
 #include <set>
@@ -20,6 +19,7 @@
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 namespace {
@@ -199,8 +199,8 @@ TEST_CASE("a consumer that stops while the start of a coroutine is queued frees 
     Node node = Node::open_in_memory({.observer = std::move(observer)}).value();
     const Queue queue = node.declare_queue("jobs").value();
     std::promise<asio::any_io_executor> loop;
-    std::latch is_blocked(1);
-    std::latch may_go_on(1);
+    Latch is_blocked(1);
+    Latch may_go_on(1);
     Consumer consumer(queue, [&](const Delivery&) -> asio::awaitable<void> {
       loop.set_value(co_await asio::this_coro::executor);
     });

@@ -5,7 +5,6 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <future>
-#include <latch>
 #include <map>
 #include <mutex>
 #include <string>
@@ -15,6 +14,7 @@
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 namespace {
@@ -262,7 +262,7 @@ TEST_CASE("api consumer: a stopped consumer gives back what waits behind its han
           "[api][consumer][ways]") {
   const Line line;
   line.send(1, 9);
-  std::latch may_finish(1);
+  Latch may_finish(1);
   std::atomic<int> calls = 0;
   Consumer consumer(line.queue, {.concurrency = 3, .prefetch = 9}, [&](const Delivery&) {
     ++calls;

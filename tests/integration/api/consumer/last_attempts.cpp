@@ -3,7 +3,6 @@
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
-#include <latch>
 #include <string>
 #include <thread>
 #include <vector>
@@ -11,6 +10,7 @@
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 namespace {
@@ -66,7 +66,7 @@ TEST_CASE("a last attempt waits in the queue for running handlers", "[api][consu
   const Delivery leased = send_and_lease(queue);
   REQUIRE(queue.send("slow"));
   std::atomic<bool> began = false;
-  std::latch may_finish(1);
+  Latch may_finish(1);
   std::atomic<std::uint64_t> deleted_before_last = 0;
   const Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery& delivery) {
     began = true;
@@ -89,7 +89,7 @@ TEST_CASE("a last attempt does not wait for a hung handler that has lost its lea
   const Queue queue =
       opened.node.declare_queue("jobs", {.visibility_timeout = 1'500ms, .max_receives = 2}).value();
   REQUIRE(queue.send("hangs once"));
-  std::latch may_finish(1);
+  Latch may_finish(1);
   const Consumer consumer(queue, {.concurrency = 2, .extend = false}, [&](const Delivery& delivery) {
     if (delivery.receive_count() == 1) may_finish.wait();
   });

@@ -17,7 +17,7 @@
 namespace peerq::test {
 namespace {
 
-/// Jobs go from `source` to `target`, where they are large. A third queue is in light use, and syncs are slow.
+/// Jobs go from `source` to `target`, where they are large. A third queue is in light use. Syncs are slow.
 struct PassedOnJobs {
   static constexpr std::uint64_t jobs = 600;
 

@@ -16,7 +16,6 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
-#include <latch>
 #include <map>
 #include <optional>
 #include <thread>
@@ -25,6 +24,7 @@
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/eventually.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 namespace {
@@ -65,7 +65,7 @@ void consume_until_crash(const std::string& directory, const ConsumerOptions& op
 void exit_from(const std::string& place, const std::string& directory) {
   static Node node = Node::open({.data_dir = directory}).value();
   static std::optional<Consumer> consumer;
-  static std::latch constructed(1);
+  static Latch constructed(1);
   const auto leave = [](const auto&) {
     constructed.wait();
     std::exit(ended_by_user_code);  // NOLINT(concurrency-mt-unsafe)
@@ -148,7 +148,7 @@ TEST_CASE("a consumer prefetches again after messages on their last attempt", "[
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send("last"));
   REQUIRE(queue.nack(queue.receive({.max_messages = 3}).value(), {.delay = 0ms}));
   std::vector<std::uint64_t> held_with_last;
-  std::latch first_fresh(1);
+  Latch first_fresh(1);
   Consumer consumer(queue, {.prefetch = 8}, [&](const Delivery& delivery) {
     if (delivery.body() == "fresh") return first_fresh.wait();
     held_with_last.push_back(queue.statistics().value().in_flight);

@@ -2,12 +2,12 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
-#include <latch>
 #include <optional>
 
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 namespace {
@@ -19,7 +19,7 @@ TEST_CASE("every way of stopping warns of a handler that ignores its token", "[a
   const Queue queue = opened.node.declare_queue("jobs").value();
   const std::string warning =
       "queue jobs: the handler of message " + to_string(queue.send("job").value().id) + " is still running";
-  std::latch began(1);
+  Latch began(1);
   std::optional<Consumer> consumer(std::in_place, queue, [&](const Delivery&) {
     began.count_down();
     (void)eventually([&] { return opened.log->count(LogLevel::warning, warning) > 0; });
@@ -37,8 +37,8 @@ TEST_CASE("stop_within returns at its deadline, and the handler's result still c
   Opened opened;
   const Queue queue = opened.node.declare_queue("jobs").value();
   const std::string id = to_string(queue.send("job").value().id);
-  std::latch began(1);
-  std::latch may_finish(1);
+  Latch began(1);
+  Latch may_finish(1);
   Consumer consumer(queue, [&](const Delivery&) {
     began.count_down();
     may_finish.wait();
@@ -57,7 +57,7 @@ TEST_CASE("stop_within stops the tokens after the grace and settles the messages
   Opened opened;
   const Queue queue = opened.node.declare_queue("jobs").value();
   REQUIRE(queue.send("job"));
-  std::latch began(1);
+  Latch began(1);
   Consumer consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
     began.count_down();
     await_stop(stop);

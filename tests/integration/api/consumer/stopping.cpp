@@ -5,13 +5,13 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <future>
-#include <latch>
 #include <optional>
 #include <thread>
 
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 namespace {
@@ -118,7 +118,7 @@ TEST_CASE("on_error may stop or destroy its consumer", "[api][consumer][ways]") 
   auto queue = opened.create("jobs");
   std::promise<void> returned;
   std::optional<Consumer> consumer;
-  std::latch constructed(1);
+  Latch constructed(1);
   const auto stop = [&](const Error&) {
     constructed.wait();
     if (destroys) {
@@ -141,7 +141,7 @@ TEST_CASE("a handler may stop or destroy its consumer", "[api][consumer][ways]")
   auto queue = opened.create("jobs");
   std::atomic<std::uint64_t> in_flight = 0;
   std::optional<Consumer> consumer;
-  std::latch constructed(1);
+  Latch constructed(1);
   for (const char* body : {"1", "2", "3"}) REQUIRE(queue.send(body));
   consumer.emplace(queue, ConsumerOptions{.prefetch = 4}, [&](const Delivery&) {
     constructed.wait();
@@ -161,7 +161,7 @@ TEST_CASE("a handler may stop or destroy its consumer", "[api][consumer][ways]")
 TEST_CASE("handlers of two consumers may stop each other's", "[api][consumer]") {
   Opened opened;
   auto queue = opened.create("jobs");
-  std::latch ready(3);
+  Latch ready(3);
   std::array<std::optional<Consumer>, 2> consumers;
   for (std::size_t i = 0; i < 2; ++i) {
     consumers.at(i).emplace(queue, [&, i](const Delivery&) {

@@ -2,10 +2,10 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <future>
-#include <latch>
 
 #include "http/worker_pool.hpp"
 #include "interfaces/http/server/echo_server.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 
@@ -97,7 +97,7 @@ TEST_CASE("server: workers run blocking tasks in parallel, survive exceptions an
   const auto log = std::make_shared<RecordedLog>();
   http::WorkerPool pool("peerq-test", 3, log);
   REQUIRE(pool.start());
-  std::latch all_running(3);
+  Latch all_running(3);
   std::atomic<int> finished = 0;
   for (int task = 0; task < 3; ++task) pool.post([&] { all_running.arrive_and_wait(); });
   pool.post([] { throw std::runtime_error("thrown by the test"); });
@@ -113,7 +113,7 @@ TEST_CASE("server: spare workers end, also under a light load, and start again w
   http::WorkerPool pool("peerq-test", 4, std::make_shared<RecordedLog>(), std::chrono::milliseconds(50));
   REQUIRE(pool.start());
   for (const bool has_load : {false, true}) {
-    const auto all_running = std::make_shared<std::latch>(5);
+    const auto all_running = std::make_shared<Latch>(5);
     for (int task = 0; task < 4; ++task) {
       pool.post([&token, all_running] {
         thread_local std::shared_ptr<int> held;

@@ -5,9 +5,9 @@
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
-#include <latch>
 
 #include "support/eventually.hpp"
+#include "support/latch.hpp"
 
 namespace peerq::test {
 namespace {
@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 TEST_CASE("thread pool: blocked tasks hold up no others, and their threads end when they are idle") {
   constexpr int blocked = 12;
-  std::latch together(blocked + 2);
+  Latch together(blocked + 2);
   const auto pool = runtime::make_thread_pool(nullptr, 20ms);
   CHECK(pool->threads() == 0);
   for (int i = 0; i < blocked; ++i) pool->post_blocking([&together] { together.arrive_and_wait(); });
@@ -26,7 +26,7 @@ TEST_CASE("thread pool: blocked tasks hold up no others, and their threads end w
 }
 
 TEST_CASE("thread pool: timers fire while a task blocks, and after the idle time") {
-  std::latch release(1);
+  Latch release(1);
   std::atomic<int> fired = 0;
   const auto pool = runtime::make_thread_pool(nullptr, 5ms);
   pool->post_after(1h, [&fired] { fired += 100; });
