@@ -3,12 +3,6 @@
 # Stops with one error if peerq does not support it. The conditions and their messages are in
 # peerq/base/platform.hpp.
 function(peerq_check_platform)
-  set(platforms "See docs/manual/start/platforms.md.")
-  # CMake lists no features for a compiler that it does not know; the header then decides.
-  if(CMAKE_CXX_COMPILE_FEATURES AND NOT cxx_std_23 IN_LIST CMAKE_CXX_COMPILE_FEATURES)
-    message(FATAL_ERROR "Building peerq needs C++23, which ${CMAKE_CXX_COMPILER_ID} "
-      "${CMAKE_CXX_COMPILER_VERSION} does not have. ${platforms}")
-  endif()
   set(header "${PROJECT_SOURCE_DIR}/include/peerq/base/platform.hpp")
   set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
   try_compile(supported SOURCE_FROM_CONTENT platform.cpp "#include \"${header}\"\n"
@@ -19,7 +13,8 @@ function(peerq_check_platform)
   foreach(reason IN LISTS reasons)
     string(FIND "${output}" "${reason}" position)
     if(NOT supported AND position GREATER -1)
-      message(FATAL_ERROR "${reason}. ${platforms}")
+      # CMake does not wrap a line that begins with a space.
+      message(FATAL_ERROR " ${reason} (docs/manual/start/platforms.md)")
     endif()
   endforeach()
 endfunction()

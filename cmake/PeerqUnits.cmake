@@ -23,7 +23,7 @@ endfunction()
 # g++ collects its garbage whenever its heap has doubled, which takes a tenth of its time and can exceed the
 # planned memory. This makes it begin later, and then collect more often. The code stays the same.
 function(peerq_postpone_garbage_collection target)
-  math(EXPR heap_kib "${peerq_compiler_mib} * 620")
+  math(EXPR heap_kib "${peerq_compiler_mib} * 560")
   target_compile_options(${target} PRIVATE
     "$<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=${heap_kib};--param=ggc-min-expand=15>")
 endfunction()

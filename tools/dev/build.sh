@@ -2,7 +2,6 @@
 # apart.
 
 jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
-niceness=0
 # One compiler cache for all trees and clones.
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$root"
 
@@ -53,12 +52,8 @@ configure() {
   # CMake runs itself again for all of its files but the presets.
   [ -z "$wanted" ] && [ -f "$tree/build.ninja" ] && cmp -s "$root/CMakePresets.json" "$tree/presets.json" &&
     return 0
-  case $1 in
-    clang | asan | asan_full | tsan | tsan_full | fuzz | lint | separate)
-      command -v clang++-16 >/dev/null ||
-        wanted="$wanted -DCMAKE_C_COMPILER=clang -DCMAKE_CXX_COMPILER=clang++"
-      ;;
-  esac
+  # A tree that CMake has refused must not keep the compiler.
+  [ -f "$tree/build.ninja" ] || wanted="$wanted --fresh"
   # The thread sanitizer does not start where the kernel scatters addresses widely.
   random_bits=$(cat /proc/sys/vm/mmap_rnd_bits 2>/dev/null || echo 0)
   if [ "${1%_full}" = tsan ] && [ "$random_bits" -gt 28 ] && setarch -R true; then
@@ -93,6 +88,6 @@ build() {
   tree=$(tree_of "$preset")
   built_trees="${built_trees:-}
 $tree"
-  logged "$tree.build.log" flock "$tree.lock" nice -n "$niceness" $with_huge_pages \
+  logged "$tree.build.log" flock "$tree.lock" $with_huge_pages \
     cmake --build "$tree" -j "$jobs" -t "${@:-all}"
 }

@@ -15,16 +15,13 @@ system_prefixes="/usr/local /usr"
 conda_prefix=
 if [ -n "${CONDA_PREFIX:-}" ] && [ -x "$CONDA_PREFIX/bin/c++" ]; then conda_prefix=$CONDA_PREFIX; fi
 
-# Prints whose package names apply: bookworm (Debian 12), trixie (Debian 13), noble (Ubuntu 24.04), ubuntu,
-# debian, or nothing.
+# Prints whose package names apply: bookworm (Debian 12), trixie (Debian 13), debian, or nothing.
 distribution() (
-  ID= && ID_LIKE= && UBUNTU_CODENAME=
+  ID= && ID_LIKE=
   [ ! -f "$etc/os-release" ] || . "$etc/os-release"
   command -v dpkg-query >/dev/null || exit 0
-  case " $ID $ID_LIKE :$UBUNTU_CODENAME:$(cat "$etc/debian_version" 2>/dev/null)" in
-    *:focal:* | *:jammy:* | *:1[01] | *:1[01].*) ;; # their compiler and Boost are too old
-    *:noble:*) echo noble ;;
-    *" ubuntu "*) echo ubuntu ;;
+  case " $ID $ID_LIKE :$(cat "$etc/debian_version" 2>/dev/null)" in
+    *" ubuntu "* | *:1[01] | *:1[01].*) ;; # their packages have other names, or are too old
     *" debian "*:12 | *" debian "*:12.*) echo bookworm ;;
     *" debian "*:13 | *" debian "*:13.*) echo trixie ;;
     *" debian "*) echo debian ;;
@@ -43,16 +40,8 @@ package_in() {
     bookworm:libboost*-dev) echo "${2%-dev}1.83-dev/bookworm-backports" ;;
     bookworm:libraft-dev | bookworm:libcatch2-dev) echo "$2/bookworm-backports" ;;
     bookworm:python3-scikit-build-core) echo "$2/bookworm-backports" ;;
-    bookworm:clang-tidy-22) echo "$2" ;;
-    noble:clang-tidy-22) ;; # too old
-    bookworm:libclang-rt-dev | noble:libclang-rt-dev) echo libclang-rt-16-dev ;;
-    bookworm:clang* | bookworm:llvm | noble:clang* | noble:llvm) echo "$2-16" ;;
-    noble:libcatch2-dev) echo catch2 ;;
-    noble:libraft-dev) ;; # 0.22.0 has a double free, so CMake builds 0.22.1
-    noble:python3-scikit-build-core) ;; # too old
-    noble:awscli | noble:chromium* | ubuntu:chromium*) ;; # only snaps
     trixie:cmake) echo cmake/trixie-backports ;;
-    bookworm:cmake | noble:cmake | ubuntu:cmake) ;; # too old
+    bookworm:cmake) ;; # too old
     *:-) ;;
     *) echo "$2" ;;
   esac
@@ -63,10 +52,10 @@ is_present() {
   case $1 in
     -) ;;
     *\>=*) is_at_least "${1%>=*}" "${1#*>=}" ;;
-    c++) command -v "${CXX:-c++}" >/dev/null || is_present g++ || is_present clang++ ;;
+    c++) command -v "${CXX:-c++}" >/dev/null || is_present g++ || is_present clang++ ;; # CMake checks which
     \<*) has_header "$(echo "$1" | tr -d '<>')" ;;
     *.py) has_module "${1%.py}" ;;
-    *) (PATH=$PATH:/usr/sbin:/sbin && { command -v "$1" || command -v "$1-16"; }) >/dev/null ;;
+    *) (PATH=$PATH:/usr/sbin:/sbin && command -v "$1") >/dev/null ;;
   esac
 }
 

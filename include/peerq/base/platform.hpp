@@ -11,12 +11,14 @@
 #include <peerq supports only 64-bit targets>
 #elif __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
 #include <peerq supports only little-endian targets>
+#elif defined(__clang__) ? __clang_major__ < 22 : __GNUC__ < 16
+#include <peerq needs g++ 16 or clang 22 - its environment.yml provides a compiler>
 #elif __cplusplus < 202002L
-#include <peerq needs C++20: compile with -std=c++20, and with g++ 12, clang 16 or newer>
+#include <peerq needs C++20: compile with -std=c++20>
 #endif
 
 #include <version>
 
-#if !defined(__cpp_lib_jthread) || !defined(__cpp_lib_smart_ptr_for_overwrite)
-#include <peerq needs the standard library of C++20: libstdc++ 12, libc++ 20 or newer>
+#if !defined(_GLIBCXX_RELEASE) || _GLIBCXX_RELEASE < 16
+#include <peerq needs libstdc++ 16 - name it with --gcc-install-dir, or use the g++ of its environment.yml>
 #endif

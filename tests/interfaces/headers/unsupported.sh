@@ -54,5 +54,10 @@ refused 'peerq supports only 64-bit targets' '-U__SIZEOF_POINTER__ -D__SIZEOF_PO
 refused 'peerq supports only little-endian targets' '-U__BYTE_ORDER__ -D__BYTE_ORDER__=__ORDER_BIG_ENDIAN__'
 mkdir "$work/old_library"
 : >"$work/old_library/version"
-refused 'peerq needs the standard library of C++20' "-I$work/old_library"
+refused 'peerq needs libstdc++ 16' "-I$work/old_library"
+echo '#define _GLIBCXX_RELEASE 15' >"$work/old_library/version"
+refused 'peerq needs libstdc++ 16' "-I$work/old_library"
+too_old='peerq needs g++ 16 or clang 22 - its environment.yml'
+compiler_refuses "$too_old" -std=c++17 -U__clang__ -U__GNUC__ -D__GNUC__=15
+refused "$too_old" '-U__clang__ -D__clang__ -U__clang_major__ -D__clang_major__=21'
 exit $status

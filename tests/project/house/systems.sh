@@ -38,6 +38,7 @@ system() {
   printf 'deb http://a.example/debian %s main\n' bookworm trixie >system/etc/apt/sources.list
   program system/bin/dpkg-query
   program system/bin/apt-get '[ -n "${AS_ROOT:-}" ]'
+  program system/bin/c++ 'exit 1'
   build_tools system/bin
 }
 
@@ -89,7 +90,7 @@ installs() { for package in "$@"; do has calls "^apt-get .* install .* $package(
 title="Debian 12 through sudo"
 system 'ID=debian' 12.9
 run 0 ./run test
-installs 'g\+\+' libboost1.83-dev/bookworm-backports libraft-dev/bookworm-backports
+installs libboost1.83-dev/bookworm-backports libraft-dev/bookworm-backports
 has calls '^sudo env DEBIAN_FRONTEND=noninteractive apt-get .* update$'
 has calls '^sudo sh .*peerq-backports.sources$'
 has system/etc/apt/sources.list.d/peerq-backports.sources '^Suites: bookworm-backports$'
@@ -154,7 +155,7 @@ versioned system/bin/cmake 'cmake version 3.25.1'
 versioned system/bin/g++ 'g++ (Debian 12.2.0-14) 12.2.0'
 versioned system/bin/node v18.19.0
 run 1 ./run test --all
-for name in 'CMake: cmake>=4.4' 'GCC: g\+\+>=16' 'Node.js: node>=26'; do has output "^  $name\$"; done
+for name in 'CMake: cmake>=4.4' 'GCC.*: g\+\+>=16' 'Node.js: node>=26'; do has output "^  $name\$"; done
 lacks calls '^apt-get'
 
 for title in "sudo refuses" "there is no sudo"; do
@@ -170,21 +171,8 @@ system 'ID=linuxmint ID_LIKE=debian VERSION_ID=6' 12.1
 run 0 ./run test
 installs libcatch2-dev/bookworm-backports
 
-for release in 'ID=ubuntu ID_LIKE=debian' 'ID=linuxmint ID_LIKE="ubuntu debian"'; do
-  title="Ubuntu 24.04 as $release"
-  system "$release UBUNTU_CODENAME=noble" trixie/sid
-  run 0 ./run test
-  installs libboost-dev catch2 liblmdb-dev
-  lacks calls 'libraft|libcatch2|backports'
-done
-
-title="what Ubuntu has only as a snap is listed"
-run 1 ./run test --all
-has output '^  the AWS CLI: aws$'
-lacks calls '^apt-get'
-
-for release in 'ID=debian/11.9' 'ID=ubuntu ID_LIKE=debian UBUNTU_CODENAME=jammy/bookworm'; do
-  title="a release with old packages installs none: $release"
+for release in 'ID=debian/11.9' 'ID=ubuntu ID_LIKE=debian/trixie'; do
+  title="a release with old or other packages installs none: $release"
   system "${release%/*}" "${release#*/}"
   run 1 ./run test
   has output environment.yml
@@ -195,13 +183,13 @@ title="another distribution lists all that is missing, even if it has dpkg"
 system 'ID=fedora'
 program system/bin/dpkg-query
 run 1 ./run test --full
-for name in 'a C\+\+ compiler' CMake "Cap'n Proto" fmt 'Catch2 3' aiosmtpd; do has output "^  $name"; done
+for name in 'g\+\+ 16' CMake "Cap'n Proto" fmt 'Catch2 3' aiosmtpd; do has output "^  $name"; done
 has output environment.yml
 lacks output 'libraft|ccache|hiredis'
 lacks calls '^(sudo|apt-get)'
 
 title="it lists only what is missing"
-provide system/usr build test examples
+provide system/usr build test examples celery
 mkdir -p system/elsewhere/include
 mv system/usr/include/fmt system/elsewhere/include/
 run 1 ./run test
