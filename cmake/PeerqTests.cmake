@@ -161,9 +161,10 @@ function(peerq_suite_programs name sources libraries)
   set(not_quick_files "${spec}" PARENT_SCOPE)
 endfunction()
 
-# peerq_test_suite(<folder> [TIMEOUT seconds] [WAYS ways] [USUAL_WAYS ways] [THREADS expression]
-# [PROGRAM name] [LIBRARIES targets]): the executable peerq_<name>, or PROGRAM, out of tests/<folder>. The
-# suite's name is the last part of that path. LIBRARIES are those of peerq that only this suite links.
+# peerq_test_suite(<folder> [TIMEOUT seconds] [WAYS ways] [USUAL_WAYS ways] [OTHER_WAYS ways]
+# [THREADS expression] [PROGRAM name] [LIBRARIES targets]): the executable peerq_<name>, or PROGRAM, out of
+# tests/<folder>. The suite's name is the last part of that path. LIBRARIES are those of peerq that only this
+# suite links.
 #
 # THREADS: sources in the folder whose threads are the libraries'. The thread sanitizer has only these and
 # those that start their own.
@@ -171,12 +172,12 @@ endfunction()
 # WAYS: the values of PEERQ_TEST_WAY. A test case tagged [ways] is registered for each of them, one tagged
 # [cluster] for each transport, unless it is tagged [not_<way>]. Most rules do not depend on the
 # transport, so outside USUAL_WAYS only cases tagged [every_way] run by default; the others get the label
-# `matrix`.
+# `other_ways` in OTHER_WAYS, which ./run test --all runs, and otherwise `matrix`.
 # A usual way for only one kind of case is written api:<way> or cluster:<way>.
 # With a sanitizer, cases tagged [heavy] get the label `matrix` too, and are not part of the sample.
 function(peerq_test_suite folder)
   cmake_path(GET folder FILENAME name)
-  cmake_parse_arguments(arg "" "TIMEOUT;THREADS;PROGRAM" "WAYS;USUAL_WAYS;LIBRARIES" ${ARGN})
+  cmake_parse_arguments(arg "" "TIMEOUT;THREADS;PROGRAM" "WAYS;USUAL_WAYS;OTHER_WAYS;LIBRARIES" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${folder}/*.cpp")
   if(PEERQ_SANITIZE MATCHES "thread" AND arg_THREADS)
     peerq_only_with_threads(sources "/tests/${folder}/(${arg_THREADS})")
@@ -232,7 +233,7 @@ function(peerq_test_suite folder)
   peerq_discover(${name} "" "${others}" ${seeds_args}
     PROPERTIES LABELS ${name} TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds} ${seeds_environment})
   foreach(way IN LISTS arg_WAYS)
-    peerq_discover_way(${name} ${way} ${arg_TIMEOUT} "${arg_USUAL_WAYS}")
+    peerq_discover_way(${name} ${way} ${arg_TIMEOUT} "${arg_USUAL_WAYS}" "${arg_OTHER_WAYS}")
   endforeach()
 endfunction()
 
@@ -242,7 +243,7 @@ function(peerq_discover name prefix spec)
   # The inner quotes keep the trailing space, which CMake would strip.
   set(arguments TEST_PREFIX "'${PEERQ_TEST_PREFIX}${name}: ${prefix}'"
     WORKING_DIRECTORY "${PROJECT_BINARY_DIR}" SKIP_IS_FAILURE ${ARGN})
-  if(NOT not_quick_files OR "matrix" IN_LIST ARGN OR "loop_device" IN_LIST ARGN)
+  if(NOT not_quick_files OR ARGN MATCHES ";LABELS;(matrix|other_ways|loop_device)(;|$)")
     catch_discover_tests(${suite_program} TEST_SPEC "${spec}" ${arguments})
     return()
   endif()
@@ -252,7 +253,11 @@ function(peerq_discover name prefix spec)
 endfunction()
 
 # Registers the API and cluster test cases of a suite for one way.
-function(peerq_discover_way name way timeout usual_ways)
+function(peerq_discover_way name way timeout usual_ways other_ways)
+  set(label matrix)
+  if(way IN_LIST other_ways)
+    set(label other_ways)
+  endif()
   set(kinds api cluster)
   set(tags ways cluster)
   foreach(kind tag IN ZIP_LISTS kinds tags)
@@ -270,7 +275,7 @@ function(peerq_discover_way name way timeout usual_ways)
     endif()
     set(properties PROPERTIES TIMEOUT ${timeout} PROCESSORS ${thirds} ENVIRONMENT "PEERQ_TEST_WAY=${way}")
     if(NOT way IN_LIST usual_ways AND NOT "${kind}:${way}" IN_LIST usual_ways)
-      peerq_discover(${name} "${kind} ${way}: " "${spec}~[every_way]" ${properties} LABELS matrix)
+      peerq_discover(${name} "${kind} ${way}: " "${spec}~[every_way]" ${properties} LABELS ${label})
       string(APPEND spec "[every_way]")
     endif()
     peerq_discover(${name} "${kind} ${way}: " "${spec}" ${properties} LABELS ${name})

@@ -11,19 +11,20 @@ include(sample.cmake)
 
 add_custom_target(peerq_quick) # what the tests with the label `quick` need
 
-# The COST of tests that mostly wait. They start first, while the other trees are built, so that a run does
-# not end with idle cores.
+# The COST of tests that mostly wait. They start first, so that a run does not end with idle cores.
 set(starts_early 100)
 
 # Each sanitizer has the node and one transport. The transports' own tests cover all of them under both.
 set(ways node host spread inproc shm tcp tls)
-set(usual_ways node spread tcp)
+set(usual_ways tcp) # the server has a node too
+set(other_ways node spread)
 if(PEERQ_SANITIZE MATCHES "address")
   set(ways node tcp)
-  set(usual_ways tcp) # the server has a node too
+  set(other_ways "")
 elseif(PEERQ_SANITIZE MATCHES "thread")
   set(ways node inproc) # client and server share memory that the sanitizer can follow
   set(usual_ways node cluster:inproc)
+  set(other_ways "")
 endif()
 
 peerq_test_support()
@@ -34,7 +35,7 @@ if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
   peerq_test_suite(properties/model TIMEOUT 300)
   peerq_test_suite(properties/pairs TIMEOUT 900)
 endif()
-peerq_test_suite(integration TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
+peerq_test_suite(integration TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways} OTHER_WAYS ${other_ways})
 if(NOT PEERQ_SANITIZE MATCHES "thread") # it replaces operator new
   peerq_test_suite(properties/allocations TIMEOUT 300)
 endif()

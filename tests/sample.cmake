@@ -27,9 +27,11 @@ if(PEERQ_SANITIZE MATCHES "thread") # the other code with threads
     "integration/storage/(backup\\.|journal_at_close)"
     "integration/transport/(logins|password_admission)"
     "interfaces/http/monitoring/")
-else() # the code that reads the input of users and other processes, and connections that break
+else() # the engine, storage, the code that reads others' input, and connections that break
   list(APPEND peerq_sample_paths
-    "unit/adapters/wire/"
+    "support/naive_"
+    "harness/model/(catalog_|compare|holder|log_|machine|model_|open_|systems)"
+    "unit/(engine|adapters/(storage|wire))/"
     "sim/cluster/dead_letter_search"
     "unit/remote/(client|failover|peer_links|server)_test"
     "integration/api/(bad_input|call_forms|moved_from|node\\.|redrive|topics|transact)"

@@ -1,4 +1,4 @@
-# Runs .ci/run on Debian 12, the system that the tests are written for (docs/contributing/README.md).
+# Runs .ci/run and all tests on Debian 12, the system that the tests are written for (docs/contributing/README.md).
 name: CI
 
 on:
@@ -15,6 +15,13 @@ concurrency:
 
 jobs:
   ci:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {name: ci, command: .ci/run}
+          - {name: all, command: ./run test --all}
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     container:
@@ -40,8 +47,8 @@ jobs:
           path: |
             ~/.cache/ccache
             ~/.cache/peerq
-          key: ci-${{ github.sha }}
-          restore-keys: ci-
-      - run: .ci/run
+          key: ${{ matrix.name }}-${{ github.sha }}
+          restore-keys: ${{ matrix.name }}-
+      - run: ${{ matrix.command }}
         env:
           CCACHE_COMPILERCHECK: '%compiler% --version' # each run reinstalls g++, which changes its mtime

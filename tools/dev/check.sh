@@ -13,9 +13,15 @@ grep -E '\.(hpp|ipp|cpp|c)$' "$work/all" >"$work/sources"
 
 progress() { [ ! -t 2 ] || echo "check: $*" >&2; }
 
+report() {
+  cat "$findings"
+  echo "check: $(wc -l <"$work/sources") files, $(wc -l <"$findings") findings"
+  [ ! -s "$findings" ]
+}
+
+need check
 progress formatting
-format=$(command -v clang-format-16 || echo clang-format)
-xargs -P "$jobs" -n 16 "$format" --dry-run --Werror --ferror-limit=1 \
+xargs -P "$jobs" -n 16 clang-format-22 --dry-run --Werror --ferror-limit=1 \
   <"$work/sources" >&2 || echo "clang-format failed; tools/dev/format.sh formats the sources" >>"$findings"
 
 progress Python
@@ -36,6 +42,10 @@ tools/dev/check_text.sh "$work/all" >>"$findings"
 xargs "$python" tools/dev/check_steps.py <"$work/sources" >>"$findings" ||
   echo "check_steps.py failed (messages are above)" >>"$findings"
 
+# The rest takes minutes, so these findings are reported without it.
+[ ! -s "$findings" ] || report || exit 1
+
+need build test bench examples mqtt clang
 # The lint tree gives clang-tidy its translation units and the generated headers.
 progress headers
 headers=peerq_headers_public
@@ -47,13 +57,10 @@ if (build lint peerq_wire_generated $headers); then
   progress lint
   # Beside the compiler's cache: for all trees and clones, too.
   tidy_cache=${XDG_CACHE_HOME:-${HOME:-$builds}/.cache}/peerq/tidy
-  # Older versions also run their checks on the system's headers, which takes most of their time.
   $with_huge_pages "$python" tools/dev/check_tidy.py "$(tree_of lint)" clang-tidy-22 "$tidy_cache" "$jobs" \
     ${since:+--since "$since"} >>"$findings" || echo "check_tidy.py failed (messages are above)" >>"$findings"
 else
   echo "a header does not compile (messages are above), so clang-tidy did not run" >>"$findings"
 fi
 
-cat "$findings"
-echo "check: $(wc -l <"$work/sources") files, $(wc -l <"$findings") findings"
-[ ! -s "$findings" ]
+report

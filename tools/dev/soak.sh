@@ -136,7 +136,7 @@ count_tests() {
 # project, other platforms, and all tests with each sanitizer and all its checks.
 soak_matrix() {
   began=$(date +%s)
-  need examples clang clients package file_systems arm64 image image_test network
+  need examples clang celery clients package file_systems arm64 image image_test network
   with_mqtt
   command -v micromamba >/dev/null || { echo "run: the matrix needs micromamba on the path" >&2; exit 1; }
   unpack_postgresql
@@ -191,10 +191,10 @@ soak_quick() {
   run_ctest "$builds/soak_quick"
 }
 
-# The simulations of the quick soak, on processor time that nothing else wants. They may wait long for it.
-soak_simulations_when_idle() {
-  write_quick_soak "$builds/soak_simulations" 3600 $simulated_soaks
-  chrt --idle 0 ctest --test-dir "$builds/soak_simulations" --output-on-failure --no-tests=error
+# The simulations of the quick soak.
+soak_simulations() {
+  build $soak_tree peerq_soak
+  write_quick_soak "$builds/soak_simulations" 900 $simulated_soaks
 }
 
 # The long programme, two at a time, and a table of the last lines.

@@ -81,10 +81,20 @@ full disks, the documentation, earlier releases, packaging, outside clients and 
 ./run test FILTER selects from all tests by name."
 }
 
+# On a shared disk, one sync can take longer than a test's lease. The tests' files therefore go to memory,
+# unless it is small or cannot hold programs, as in most containers.
+keep_test_files_in_memory() {
+  [ -z "${TMPDIR:-}" ] && [ -w /dev/shm ] || return 0
+  ! grep -q ' /dev/shm .*noexec' /proc/mounts || return 0
+  free_gib=$(df -Pk /dev/shm | awk 'NR == 2 { print int($4 / 1048576) }')
+  [ "$free_gib" -lt 4 ] || export TMPDIR=/dev/shm
+}
+
 test_full() {
+  keep_test_files_in_memory
   build "$(preset_for dev)"
   join_trees "$builds/test" "$(preset_for dev)"
-  test_directory "$builds/test" -LE '^(matrix|packaging|loop_device|clients)$'
+  test_directory "$builds/test" -LE '^(matrix|other_ways|packaging|frozen|loop_device|clients)$'
 }
 
 # A filter reaches every test, also those that --all leaves out.
@@ -94,49 +104,23 @@ test_filtered() {
   join_trees "$builds/test" "$(preset_for dev)" ${all:+$sanitizers} $([ -n "$plant" ] || echo $cost_tests)
   set -- -R "$(filter_expression "$builds/test" "$filter")"
   ! selects "$builds/test" -L loop_device "$@" || need file_systems
-  ! selects "$builds/test" -L clients "$@" || { need clients; unpack_prometheus; }
+  ! selects "$builds/test" -L celery "$@" || need celery
+  ! selects "$builds/test" -L clients "$@" || { need celery clients; unpack_prometheus; }
   ! selects "$builds/test" -L postgresql "$@" || unpack_postgresql
+  ! selects "$builds/test" -L frozen "$@" || build dev frozen_programs
   ! selects "$builds/test" -L cost "$@" || build release peerq_cost
   test_directory "$builds/test" "$@"
 }
 
-# While compilers write to a disk, one sync can take longer than a test's lease. The tests' files then go to
-# memory, unless it is small or cannot hold programs, as in most containers.
-keep_test_files_in_memory() {
-  [ -z "${TMPDIR:-}" ] && [ -w /dev/shm ] || return 0
-  ! grep -q ' /dev/shm .*noexec' /proc/mounts || return 0
-  free_gib=$(df -Pk /dev/shm | awk 'NR == 2 { print int($4 / 1048576) }')
-  [ "$free_gib" -lt 4 ] || export TMPDIR=/dev/shm
-}
-
-# Many tests mostly wait, so the other trees and the soak programs are built beside them, and the simulations
-# run beside them.
 test_everything() {
   keep_test_files_in_memory
-  build dev
-  (
-    niceness=15
-    for sanitizer in $sanitizers; do build "$sanitizer"; done
-  ) >/dev/null 2>&1 &
-  sanitized_builds=$!
-  join_trees "$builds/test" dev
-  test_directory "$builds/test" -LE '^matrix$'
-  (
-    niceness=19
-    build dev peerq_soak
-    [ -z "$simulations" ] || soak_simulations_when_idle
-  ) >"$builds/test_soak.log" 2>&1 &
-  soak_work=$!
-  wait "$sanitized_builds" || true # the next line reports a failure
+  build dev all frozen_programs
   for sanitizer in $sanitizers; do build "$sanitizer"; done
-  join_trees "$builds/test_sanitized" $sanitizers
-  test_directory "$builds/test_sanitized" -LE '^matrix$'
-  wait "$soak_work" && soak_status=0 || soak_status=1
-  cat "$builds/test_soak.log"
-  if [ "$soak_status" -ne 0 ]; then
-    status=1
-    failures=$(echo "$failures" && tail -n 40 "$builds/test_soak.log")
-  fi
+  join_trees "$builds/test" dev $sanitizers
+  test_directory "$builds/test" -LE '^matrix$'
+  [ -n "$simulations" ] || return 0
+  soak_simulations
+  test_directory "$builds/soak_simulations"
 }
 
 run_test() {
@@ -157,7 +141,8 @@ run_test() {
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
   [ -z "$simulations" ] || [ "$all:$filter" = 1: ] ||
     wrong_usage "test: --simulations needs --all, and no FILTER"
-  need build test $([ -z "$all$full$filter" ] || echo examples) ${all:+gcc clang file_systems package clients}
+  need build test $([ -z "$all$full$filter" ] || echo examples) $([ -z "$all$full" ] || echo celery) \
+    ${all:+clang file_systems package clients}
   [ -z "$all" ] || unpack_prometheus
   status=0 && steps=0 && failures= && summaries= && scope=
   if [ -n "$filter" ]; then

@@ -48,24 +48,24 @@ peerq_python_test("the examples of the manual" docs python3 test_manual.py)
 peerq_quick_tests(NEEDS peerq_c peerq_peerq TESTS
   "^python: (queues, messages, batches and transactions|topics|asyncio|temporary services)$")
 # These need Debian's packages, which only Debian's interpreter sees.
-peerq_python_test("gevent" clients /usr/bin/python3 test_syncs.py Gevent)
-peerq_python_test("the library's warnings under gevent" clients /usr/bin/python3 test_logging.py Gevent)
-peerq_python_test("workers under gevent" clients /usr/bin/python3 test_worker_faults.py Gevent)
+peerq_python_test("gevent" celery /usr/bin/python3 test_syncs.py Gevent)
+peerq_python_test("the library's warnings under gevent" celery /usr/bin/python3 test_logging.py Gevent)
+peerq_python_test("workers under gevent" celery /usr/bin/python3 test_worker_faults.py Gevent)
 peerq_python_test("gunicorn feeds a C++ consumer through reloads and kills" clients /usr/bin/python3
   test_gunicorn.py)
-peerq_python_test("the kombu transport" clients /usr/bin/python3 test_kombu.py)
-peerq_python_test("Celery's pools" clients /usr/bin/python3 test_celery.py Prefork Threads Solo Gevent)
-peerq_python_test("Celery's workers" clients /usr/bin/python3 test_celery.py Workers Scale)
-peerq_python_test("Celery with crashes and outages" clients /usr/bin/python3 test_celery_faults.py)
-peerq_python_test("Celery's chains, chords and retries in an outage" clients /usr/bin/python3
+peerq_python_test("the kombu transport" celery /usr/bin/python3 test_kombu.py)
+peerq_python_test("Celery's pools" celery /usr/bin/python3 test_celery.py Prefork Threads Solo Gevent)
+peerq_python_test("Celery's workers" celery /usr/bin/python3 test_celery.py Workers Scale)
+peerq_python_test("Celery with crashes and outages" celery /usr/bin/python3 test_celery_faults.py)
+peerq_python_test("Celery's chains, chords and retries in an outage" celery /usr/bin/python3
   test_celery_outages.py)
-peerq_python_test("when Celery's tasks are acknowledged" clients /usr/bin/python3 test_celery_attempts.py)
-peerq_python_test("Celery's chains through an outage and a full disk" clients /usr/bin/python3
+peerq_python_test("when Celery's tasks are acknowledged" celery /usr/bin/python3 test_celery_attempts.py)
+peerq_python_test("Celery's chains through an outage and a full disk" celery /usr/bin/python3
   test_celery_chains.py Chains)
-peerq_python_test("kombu's fan-out exchanges and mailboxes" clients /usr/bin/python3 test_fanout.py)
-peerq_python_test("Celery's remote control" clients /usr/bin/python3 test_celery_control.py)
-peerq_python_test("no secret in any output" clients /usr/bin/python3 test_secrets.py)
-peerq_python_test("moving Celery from Redis" clients /usr/bin/python3 test_celery_manual.py)
+peerq_python_test("kombu's fan-out exchanges and mailboxes" celery /usr/bin/python3 test_fanout.py)
+peerq_python_test("Celery's remote control" celery /usr/bin/python3 test_celery_control.py)
+peerq_python_test("no secret in any output" celery /usr/bin/python3 test_secrets.py)
+peerq_python_test("moving Celery from Redis" celery /usr/bin/python3 test_celery_manual.py)
 peerq_python_test("pip installs the self-contained wheel" packaging /usr/bin/python3 test_install.py Wheel)
 
 peerq_python_test("1,000 exits with open handles" matrix python3 test_processes.py Exit)

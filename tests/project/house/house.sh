@@ -438,27 +438,27 @@ copy_run() {
   cp "$source_dir/run" "$source_dir/CMakePresets.json" .
   copy_tools
   echo 'need() { :; }; unpack_prometheus() { :; }' >>tools/dev/packages.sh
-  # At a low priority, the commands would hardly run on a busy machine.
-  for name in nice chrt; do program $name 'shift 2; exec "$@"'; done
 }
 
-# CI runs each quick soak once, and fails if one of them does.
+# CI runs each quick soak once, also after a failed test. A finding of the check ends it at once.
 test_ci() {
   copy_run
   (cd "$source_dir" && cp --parents .ci/run tests/properties/soak/programs.txt "$work")
   echo 'with_mounts() { "$@"; }' >>tools/dev/tests.sh
-  put tools/dev/check.sh ''
+  put tools/dev/check.sh '[ "$FAILING" != check ]\n'
   program cmake 'exit 0'
-  for tree in dev asan tsan; do
-    put build/$tree/CTestTestfile.cmake "add_test($tree echo \"model naive: steps 1000000 entries 1\")\n"
-  done
+  program test_program '[ "$FAILING" != test ]'
+  put build/dev/CTestTestfile.cmake "add_test(dev $work/test_program)\n"
   program tools/dev/soak_one.sh '[ "$2" != "$FAILING" ]'
   ci() { env PATH="$work:$PATH" PEERQ_BUILD_DIR="$work/build" FAILING="$1" .ci/run; }
   expect 1 '^status 0$' status_of ci none
   ci none 2>&1 | sed -n 's/.*Test .*: soak \([a-z]*\) .*Passed.*/\1/p' | sort >ran
   sed -n 's/^\([a-z]*\) .*| --[^|]*$/\1/p' tests/properties/soak/programs.txt | sort | diff - ran ||
     fail "CI does not run each quick soak once"
-  for failing in sim kill; do expect 1 '^status 1$' status_of ci $failing; done
+  for failing in check test sim kill; do expect 1 '^status 1$' status_of ci $failing; done
+  expect 3 '^ci: (check passed|test failed|soak passed) in' ci test
+  expect 1 '^ci: ' ci check
+  expect 1 '^run: building' env PATH="$work:$PATH" PEERQ_BUILD_DIR="$work/build" ./run test --full
 }
 
 # The count of random steps comes before ctest's summary, and a run of all tests needs a million of them.
@@ -472,7 +472,6 @@ test_tests() {
   done
   program ctest 'case "$*" in *" -N") echo "Total Tests: 1" && exit ;; esac
     mkdir -p "$2/Testing/Temporary"
-    [ "${2##*/}" = test ] || STEPS=0
     echo "model naive: steps $STEPS entries 1" >"$2/Testing/Temporary/LastTest.log"
     for output in "$2/report" /dev/stdout; do
       printf "100%% tests passed, 0 tests failed out of 1\\n\\nTotal Test time (real) = 1 sec\\n" >>$output
@@ -518,6 +517,8 @@ test_tests() {
   expect 0 '^needs .*clients' ${test% --all}
   expect 1 '^runs .*-L .quick' ${test% --all}
   expect 1 '^runs .*-LE .*clients' ${test% --all} --full
+  expect 1 '^needs .*celery' ${test% --all} --full
+  expect 0 '^needs .*clients' ${test% --all} --full
   expect 0 '^needs .*clients' ${test% --all} model
   expect 1 '^needs .*clients' ${test% --all} celery
 
