@@ -289,7 +289,9 @@ class PairTransport final : public port::Transport {
     connections_.insert(connection);
     std::thread([this, connection, get_handler = std::move(get_handler)]() mutable {
       if (auto handler = get_handler(connection)) connection->run(*handler);
-      { auto done = std::move(get_handler); }  // releases the handler
+      {
+        auto done = std::move(get_handler);
+      }  // releases the handler
       const std::lock_guard exit_lock(mutex_);
       connections_.erase(connection);
       changed_.notify_all();

@@ -134,7 +134,7 @@ class Backlog {
   }
 
  private:
-  void fill(const Queue& queue, std::string SendOptions::*label, std::size_t labels) {
+  void fill(const Queue& queue, std::string SendOptions::* label, std::size_t labels) {
     std::vector<Message> batch(1'000);
     for (std::size_t number = 0; number < depth_;) {
       for (Message& message : batch) {

@@ -111,7 +111,7 @@ Rounds alternate(const Settings& settings, Kind kind, const Side& ours, const Si
 /// first of the `rounds` is the warm-up.
 std::vector<std::pair<std::string, double>> limits_of(const Settings& settings,
                                                       const std::vector<Measurement>& rounds) {
-  const auto median_of = [&rounds](double Measurement::*field) {
+  const auto median_of = [&rounds](double Measurement::* field) {
     std::vector<double> values;
     for (std::size_t i = 1; i < rounds.size(); ++i) values.push_back(rounds[i].*field);
     return median(values);

@@ -67,11 +67,11 @@ inline std::vector<PeerUsage> usage_rates(const std::vector<PeerUsage>& before, 
   return now;
 }
 
-inline double busiest(const std::vector<PeerUsage>& peers, double PeerUsage::*field) {
+inline double busiest(const std::vector<PeerUsage>& peers, double PeerUsage::* field) {
   return std::ranges::max(peers, {}, field).*field;
 }
 
-inline double total(const std::vector<PeerUsage>& peers, double PeerUsage::*field) {
+inline double total(const std::vector<PeerUsage>& peers, double PeerUsage::* field) {
   double sum = 0;
   for (const PeerUsage& peer : peers) sum += peer.*field;
   return sum;

@@ -55,7 +55,7 @@ struct Cost {
   std::vector<PeerUsage> used = {};
 
   /// Divided by the rate, so that a cluster that falls behind the offered load does not look cheaper.
-  double per_message(double PeerUsage::*field) const { return busiest(used, field) / rate_per_peer; }
+  double per_message(double PeerUsage::* field) const { return busiest(used, field) / rate_per_peer; }
 };
 
 /// Each peer has 100 clients, which together send, receive and delete `rate_per_peer` messages a second.
@@ -84,7 +84,7 @@ void compare_costs(Session& session, std::size_t rate_per_peer) {
   const Cost three = cost_of(session, voters, rate_per_peer);
   const Cost nine = cost_of(session, 9, rate_per_peer);
   const std::string prefix = "real-cost/" + std::to_string(rate_per_peer) + "/";
-  const auto report = [&](const char* name, const char* unit, double PeerUsage::*field, double factor,
+  const auto report = [&](const char* name, const char* unit, double PeerUsage::* field, double factor,
                           const Extras& extras) {
     report_once(session, scale_case(prefix + name, unit, "at most 1.4 times 3 peers"), Kind::latency,
                 factor * nine.per_message(field), 1.4 * factor * three.per_message(field), extras);

@@ -192,11 +192,11 @@ std::vector<PeerCounts> counts_per_message(const Session& session, std::size_t p
   return counts;
 }
 
-double highest_count(const std::vector<PeerCounts>& peers, double PeerCounts::*field) {
+double highest_count(const std::vector<PeerCounts>& peers, double PeerCounts::* field) {
   return std::ranges::max(peers, {}, field).*field;
 }
 
-double mean_count(const std::vector<PeerCounts>& peers, double PeerCounts::*field) {
+double mean_count(const std::vector<PeerCounts>& peers, double PeerCounts::* field) {
   double sum = 0;
   for (const PeerCounts& peer : peers) sum += peer.*field;
   return sum / static_cast<double>(peers.size());
@@ -216,7 +216,7 @@ double highest_root_percent(const std::vector<PeerCounts>& peers) {
 void run_size(Session& session) {
   const auto few = counts_per_message(session, voters);
   const auto many = counts_per_message(session, 24);
-  const auto report = [&](const char* name, const char* unit, double PeerCounts::*field) {
+  const auto report = [&](const char* name, const char* unit, double PeerCounts::* field) {
     report_once(session, scale_case(name, unit, "3 peers", 6), Kind::latency, highest_count(many, field),
                 highest_count(few, field),
                 {{"mean", mean_count(many, field)}, {"floor_mean", mean_count(few, field)}});

@@ -69,7 +69,7 @@ class CountedDisk {
   /// Syncs the file system, and returns all that has been written to the device.
   double written_kib() const {
     const os::Descriptor root(::open(path().c_str(), O_RDONLY | O_CLOEXEC));
-    struct stat status {};
+    struct stat status{};
     if (::syncfs(root.number()) != 0 || ::fstat(root.number(), &status) != 0)
       throw CannotMeasure("cannot sync " + path().string());
     std::ifstream fields(

@@ -64,7 +64,9 @@ class Pinger final : public port::ConnectionHandler {
   }
 
   void on_open() override {
-    { const std::lock_guard lock(dialling_); }  // by then the connection is stored
+    {
+      const std::lock_guard lock(dialling_);
+    }  // by then the connection is stored
     begin_ = Clock::now();
     send();
   }

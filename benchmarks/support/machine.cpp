@@ -38,7 +38,7 @@ constexpr const char* compiler = "g++";
 #endif
 
 std::string file_system_of(const std::filesystem::path& folder) {
-  struct statfs facts {};
+  struct statfs facts{};
   if (statfs(folder.c_str(), &facts) != 0) return "unknown file system";
   switch (static_cast<std::uint64_t>(facts.f_type)) {
     case EXT4_SUPER_MAGIC: return "ext4";
@@ -94,7 +94,7 @@ MachineUse machine_use() {
 FolderSize folder_size(const std::filesystem::path& folder) {
   FolderSize sum;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(folder)) {
-    struct stat facts {};
+    struct stat facts{};
     if (!entry.is_regular_file() || stat(entry.path().c_str(), &facts) != 0) continue;
     sum.bytes += static_cast<std::uint64_t>(facts.st_size);
     sum.allocated += static_cast<std::uint64_t>(facts.st_blocks) * 512;
@@ -103,7 +103,7 @@ FolderSize folder_size(const std::filesystem::path& folder) {
 }
 
 bool in_memory(const std::filesystem::path& folder) {
-  struct statfs facts {};
+  struct statfs facts{};
   return statfs(folder.c_str(), &facts) == 0 && static_cast<std::uint64_t>(facts.f_type) == TMPFS_MAGIC;
 }
 

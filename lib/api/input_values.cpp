@@ -134,8 +134,7 @@ Result<std::uint64_t> read_whole(std::string_view text, std::span<const Unit> un
 
 std::string folded(std::string_view text) {
   std::string out(os::trimmed(text, " \t\r\n"));
-  std::ranges::replace_if(
-      out, [](char c) { return c == '\t' || c == '\r' || c == '\n'; }, ' ');
+  std::ranges::replace_if(out, [](char c) { return c == '\t' || c == '\r' || c == '\n'; }, ' ');
   for (char& c : out) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
   return out;
 }
@@ -227,8 +226,7 @@ Result<std::uint32_t> read_whole_rate(std::string_view text) {
 
 Result<std::size_t> read_word(std::string_view text, const std::vector<std::string>& words) {
   const auto joined = [](std::string word) {
-    std::replace_if(
-        word.begin(), word.end(), [](char c) { return c == '-' || c == ' '; }, '_');
+    std::replace_if(word.begin(), word.end(), [](char c) { return c == '-' || c == ' '; }, '_');
     return word;
   };
   const std::string wanted = joined(folded(text));

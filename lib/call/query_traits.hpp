@@ -86,7 +86,7 @@ struct QueryTraits {
   bool is_for_monitor = false;
 
  private:
-  constexpr QueryTraits with(bool QueryTraits::*flag) const noexcept {
+  constexpr QueryTraits with(bool QueryTraits::* flag) const noexcept {
     QueryTraits traits = *this;
     traits.*flag = true;
     return traits;

@@ -73,7 +73,7 @@ using HeldPtr = std::shared_ptr<Held>;
 /// that no other set uses.
 class HeldSet {
  public:
-  explicit HeldSet(std::size_t Held::*position) noexcept : position_(position) {}
+  explicit HeldSet(std::size_t Held::* position) noexcept : position_(position) {}
 
   bool contains(const Held& held) const noexcept { return held.*position_ != Held::absent; }
   /// Requires that the message is not in the set.
@@ -86,7 +86,7 @@ class HeldSet {
   auto end() const noexcept { return messages_.end(); }
 
  private:
-  std::size_t Held::*position_;
+  std::size_t Held::* position_;
   std::vector<HeldPtr> messages_;
 };
 

@@ -41,7 +41,7 @@ inline uid_t foreign_owner_of_parent(const std::string& path) noexcept {
   const std::size_t slash = path.rfind('/');
   if (::geteuid() != 0 || slash >= parent_path.size()) return 0;
   path.copy(parent_path.data(), slash + 1);
-  struct stat parent {};
+  struct stat parent{};
   if (::stat(parent_path.data(), &parent) != 0) return 0;
   return parent.st_uid;
 }
@@ -55,10 +55,10 @@ inline void give_to_owner_of_parent(const std::string& path) noexcept {
   path.copy(parent_path.data(), slash + 1);
   const int parent = ::open(parent_path.data(), O_PATH | O_DIRECTORY | O_CLOEXEC);
   if (parent < 0) return;
-  struct stat owner {};
+  struct stat owner{};
   const bool is_foreign = ::fstat(parent, &owner) == 0 && owner.st_uid != 0;
   const int file = is_foreign ? ::openat(parent, &path[slash + 1], O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
-  struct stat status {};
+  struct stat status{};
   if (file >= 0 && ::fstat(file, &status) == 0 && status.st_uid == 0 &&
       (S_ISDIR(status.st_mode) ||
        ((S_ISREG(status.st_mode) || S_ISSOCK(status.st_mode)) && status.st_nlink == 1))) {

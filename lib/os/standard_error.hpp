@@ -48,7 +48,7 @@ int write_without_signals(Write write) noexcept {
 /// process takes the last of the room in between.
 inline bool try_write_to_stderr(std::string_view text) noexcept {
   // A descriptor that `exec` would close was not inherited: a file has taken the free number.
-  struct stat file {};
+  struct stat file{};
   if (::fcntl(STDERR_FILENO, F_GETFD) != 0 || ::fstat(STDERR_FILENO, &file) != 0) return false;
   if ((::fcntl(STDERR_FILENO, F_GETFL) & O_ACCMODE) == O_RDONLY) return false;
   pollfd state{.fd = STDERR_FILENO, .events = POLLOUT, .revents = 0};

@@ -27,7 +27,7 @@ class Ledger {
  public:
   explicit Ledger(std::size_t records) : counts_(records) {}
 
-  void record(RecordNumber number, std::uint32_t RecordCounts::*where) {
+  void record(RecordNumber number, std::uint32_t RecordCounts::* where) {
     if (number < counts_.size())
       ++(counts_[number].*where);
     else

@@ -19,7 +19,7 @@ namespace {
 }
 
 void truncate_partial_line(int descriptor, std::size_t line_size) {
-  struct stat status {};
+  struct stat status{};
   if (::fstat(descriptor, &status) != 0) fail("journal: fstat");
   const auto size = static_cast<std::size_t>(status.st_size);
   if (size % line_size == 0) return;  // other processes may be appending

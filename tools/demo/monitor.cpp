@@ -21,7 +21,7 @@ volatile sig_atomic_t interrupted = 0;
 
 /// On Ctrl-C, the demo stops its child processes and removes its directory.
 void install_signal_handlers() {
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = [](int) { interrupted = 1; };
   ::sigaction(SIGINT, &action, nullptr);
   ::sigaction(SIGTERM, &action, nullptr);

@@ -57,8 +57,7 @@ Records gather_records(const Options& options) {
   const std::size_t limit = options.records.value_or(given ? records_max : records_default);
   if (given) {
     for (const auto& file : options.files)
-      read_lines(
-          file, limit, [](const auto&) { return true; }, out.names);
+      read_lines(file, limit, [](const auto&) { return true; }, out.names);
     out.origin = fmt::format("lines of {}", counted(options.files.size(), "file"));
   } else {
     for (const auto& list : find_package_lists()) read_lines(list, limit, names_a_file, out.names);
@@ -82,8 +81,7 @@ void write_records(const fs::path& path, const std::vector<std::string>& names) 
 
 std::vector<std::string> read_records(const fs::path& path) {
   std::vector<std::string> out;
-  read_lines(
-      path, std::numeric_limits<std::size_t>::max(), [](const auto&) { return true; }, out);
+  read_lines(path, std::numeric_limits<std::size_t>::max(), [](const auto&) { return true; }, out);
   return out;
 }
 

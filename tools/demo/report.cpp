@@ -107,7 +107,7 @@ void print_summary(const ScenarioResult& result) {
 }
 
 void print_totals(const std::vector<ScenarioResult>& results) {
-  const auto sum = [&](std::uint64_t Audit::*number) {
+  const auto sum = [&](std::uint64_t Audit::* number) {
     std::uint64_t all = 0;
     for (const ScenarioResult& result : results) all += result.audit.*number;
     return all;

@@ -35,10 +35,10 @@ const char* validate_file(const os::Descriptor& file, std::size_t ring_bytes) {
   const int actual_seals = ::fcntl(file.number(), F_GET_SEALS);
   if (actual_seals < 0 || (actual_seals & seals) != seals) return "the server's shared memory is not sealed";
   // A file of huge pages can be sealed too, but accessing it can still fail with SIGBUS.
-  struct statfs system {};
+  struct statfs system{};
   if (::fstatfs(file.number(), &system) != 0 || system.f_type != TMPFS_MAGIC)
     return "the server sent a descriptor that is not shared memory";
-  struct stat status {};
+  struct stat status{};
   if (::fstat(file.number(), &status) != 0 ||
       static_cast<std::size_t>(status.st_size) != memory_bytes(ring_bytes)) {
     return "the server's shared memory does not have the announced size";

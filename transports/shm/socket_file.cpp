@@ -62,7 +62,7 @@ os::Descriptor lock_folder(const std::string& path) {
 /// Removes a stale socket, which it detects by connecting `probe`. Returns why the path cannot be used, or an
 /// empty string if it is free.
 std::string remove_stale_socket(const std::string& path, const os::Descriptor& probe) {
-  struct stat status {};
+  struct stat status{};
   if (::lstat(path.c_str(), &status) != 0) return errno == ENOENT ? "" : os::error_text(errno);
   if (!S_ISSOCK(status.st_mode)) return "the path exists and is not a socket; choose another path";
   const ConnectResult connected = connect_to(probe, path);
@@ -77,7 +77,7 @@ std::string remove_stale_socket(const std::string& path, const os::Descriptor& p
 /// and the change can race only if /proc is unavailable.
 bool set_socket_mode(const std::string& path, mode_t mode) {
   const os::Descriptor file(os::open_file(path, O_PATH | O_NOFOLLOW));
-  struct stat status {};
+  struct stat status{};
   if (!file || ::fstat(file.number(), &status) != 0) return false;
   if (!S_ISSOCK(status.st_mode)) {
     errno = ENOTSOCK;
@@ -134,7 +134,7 @@ Result<SocketFile> SocketFile::make(const std::string& path, bool allows_other_u
   file.socket_ = make_socket();
   if (!file.socket_) return system_error(errc::limit_exceeded, "cannot create a socket");
   if (call_with_path(::bind, file.socket_, path) != 0) return system_error(errc::invalid_argument, failure);
-  struct stat status {};
+  struct stat status{};
   if (::lstat(path.c_str(), &status) == 0) {
     file.path_ = path;
     file.device_ = status.st_dev;
@@ -150,7 +150,7 @@ Result<SocketFile> SocketFile::make(const std::string& path, bool allows_other_u
 
 void SocketFile::remove() noexcept {
   const std::string path = std::exchange(path_, {});
-  struct stat status {};
+  struct stat status{};
   if (path.empty() || ::lstat(path.c_str(), &status) != 0) return;
   if (status.st_dev == device_ && status.st_ino == inode_) ::unlink(path.c_str());
 }

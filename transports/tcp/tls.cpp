@@ -50,7 +50,7 @@ Error use_key(SSL_CTX* context, const TlsOptions& options) {
   if (opened < 0) return cannot_open("`tls.key_file`", file, errno);
   // Unbuffered, so that no copy of the key stays behind.
   const std::unique_ptr<BIO, int (*)(BIO*)> bio(BIO_new_fd(opened, BIO_CLOSE), BIO_free);
-  struct stat status {};
+  struct stat status{};
   if (::fstat(opened, &status) != 0 || !os::is_protected_key(file, status))
     return {errc::config_insecure,
             fmt::format("`tls.key_file` {} has mode {:04o}, so other users have access; run chmod 600 on it, "

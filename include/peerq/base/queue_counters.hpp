@@ -11,7 +11,7 @@ template <class Counters>
 struct QueueCounter {
   /// The name in JSON, C and Python.
   const char* name;
-  std::uint64_t Counters::*field;
+  std::uint64_t Counters::* field;
 };
 
 /// `Counters` is `QueueStatistics` or `engine::QueueRow`, which use the same names.

@@ -74,8 +74,8 @@ class [[nodiscard]] Result {
   {
     return *this = Result(other);
   }
-  Result& operator=(Result&& other) noexcept(
-      std::is_nothrow_move_constructible_v<T>&& std::is_nothrow_move_assignable_v<T>);  // NOLINT
+  Result& operator=(Result&& other) noexcept(std::is_nothrow_move_constructible_v<T> &&
+                                             std::is_nothrow_move_assignable_v<T>);  // NOLINT
   ~Result() {
     if (has_value_) {
       value_.~T();
@@ -156,8 +156,8 @@ class [[nodiscard]] Result {
 };
 
 template <class T>
-Result<T>& Result<T>::operator=(Result&& other) noexcept(
-    std::is_nothrow_move_constructible_v<T>&& std::is_nothrow_move_assignable_v<T>) {
+Result<T>& Result<T>::operator=(Result&& other) noexcept(std::is_nothrow_move_constructible_v<T> &&
+                                                         std::is_nothrow_move_assignable_v<T>) {
   if (has_value_ && other.has_value_) {
     value_ = std::move(other.value_);
   } else if (!has_value_ && !other.has_value_) {

@@ -179,7 +179,7 @@ Result<os::Descriptor> lock_credentials(const std::string& path, struct stat& st
     if (!file) return file;
     // Without locks in the file system, a renewal is still atomic.
     if (::flock(file->number(), LOCK_EX) != 0 && errno == EINTR) continue;
-    struct stat named {};
+    struct stat named{};
     if (::fstat(file->number(), &status) != 0 || ::stat(path.c_str(), &named) != 0)
       return credentials_io_error(path, "cannot be read");
     if (named.st_ino == status.st_ino) return file;
@@ -221,7 +221,7 @@ Error credentials_error(const std::string& path, std::string_view problem) {
 }
 
 bool is_credentials_file(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   if (::stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode)) return false;
   const auto file = open_credentials(path);
   if (!file) return false;
@@ -258,7 +258,7 @@ Result<std::string> create_credentials_files(const std::string& path, Credential
 
 Result<void> replace_credentials_certificate(
     const std::string& path, const std::function<Result<std::string>(const CredentialsFile&)>& issue) {
-  struct stat status {};
+  struct stat status{};
   const auto old_file = lock_credentials(path, status);
   if (!old_file) return old_file.error();
   auto parts = read_open_credentials(path, old_file->number(), user_of_renewed_file(status));

@@ -96,7 +96,7 @@ bool decode_key_file(std::string_view text, Seed& seed) {
 }  // namespace
 
 Error check_key_file_access(const std::string& path, int file, uid_t user) {
-  struct stat status {};
+  struct stat status{};
   if (fstat(file, &status) != 0) return system_error(path, "cannot be read");
   if (!S_ISREG(status.st_mode)) return {errc::invalid_argument, path + " is not a regular file"};
   const bool own = status.st_uid == user;

@@ -10,16 +10,16 @@
 namespace peerq::detail::input {
 
 bool is_mounted_secret(const std::string& path) noexcept {
-  struct stat status {};
+  struct stat status{};
   if (::stat(path.c_str(), &status) != 0 || (status.st_mode & (S_IWGRP | S_IWOTH)) != 0) return false;
   if (status.st_uid != ::geteuid()) return status.st_uid == 0;
-  struct statvfs volume {};
+  struct statvfs volume{};
   return (status.st_mode & S_IWUSR) == 0 ||
          (::statvfs(path.c_str(), &volume) == 0 && (volume.f_flag & ST_RDONLY) != 0);
 }
 
 std::string secret_file_warning(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   if (::stat(path.c_str(), &status) != 0 || is_private_mode(status.st_mode, status.st_uid == ::geteuid()) ||
       !is_mounted_secret(path))
     return {};

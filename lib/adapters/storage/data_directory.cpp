@@ -104,7 +104,7 @@ Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system,
                                                std::uint32_t newest_format) const {
   std::string nearest = path_;
   while (!path_exists(nearest) && nearest != "/" && nearest != ".") nearest = parent_of(nearest);
-  struct stat found {};
+  struct stat found{};
   if (stat(nearest.c_str(), &found) != 0) return file_error(errno, nearest, "cannot be read");
   if (!S_ISDIR(found.st_mode)) return unsupported(nearest, "is a file, not a directory; choose another path");
   auto facts = file_system.facts(nearest);

@@ -37,7 +37,7 @@ constexpr int damaged_copies_max = 3;
 constexpr std::size_t upgrade_bytes = std::size_t{128} << 10;
 
 std::uint64_t bytes_without_holes(const std::string& path) {
-  struct stat facts {};
+  struct stat facts{};
   if (stat(path.c_str(), &facts) != 0) return 0;
   return static_cast<std::uint64_t>(std::min<std::int64_t>(facts.st_size, facts.st_blocks * 512));
 }

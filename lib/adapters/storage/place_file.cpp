@@ -56,7 +56,7 @@ std::uint64_t hash_of_hardware_addresses(const std::string& root) {
 
 /// The device number is left out, because it can change with each boot.
 std::uint64_t hash_of_directory(const std::string& directory) {
-  struct statx info {};
+  struct statx info{};
   if (statx(AT_FDCWD, directory.c_str(), 0, STATX_INO | STATX_BTIME, &info) != 0) return 0;
   const statx_timestamp created = (info.stx_mask & STATX_BTIME) != 0 ? info.stx_btime : statx_timestamp{};
   const std::string text = fmt::format("{} {} {}", info.stx_ino, created.tv_sec, created.tv_nsec);

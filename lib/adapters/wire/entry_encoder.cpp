@@ -58,7 +58,7 @@ class PayloadPointers {
 
 /// Empty blobs stay null pointers.
 template <class Item>
-void set_blobs(capnp::List<capnp::Data>::Builder list, std::span<const Item> items, Bytes Item::*blob) {
+void set_blobs(capnp::List<capnp::Data>::Builder list, std::span<const Item> items, Bytes Item::* blob) {
   for (unsigned i = 0; i < list.size(); ++i) {
     if (const Bytes bytes = items[i].*blob; !bytes.empty()) list.set(i, to_data(bytes));
   }

@@ -70,10 +70,11 @@ bool awaits_missing_voters(const node::LocalNode& peer, bool started_without_log
   const SteadyTime now = peer.environment().clock->steady();
   const auto waited = now - root->caught_up_at.value_or(now);
   if (!started_without_log && waited >= repair_start_patience) {
-    return waited < repair_end_patience &&
-           std::ranges::any_of(catalog.shards->shards, [&](const engine::ShardPlace& shard) {
-             return is_under_repair(shard, root->raft->members, self);
-           });
+    return waited < repair_end_patience && std::ranges::any_of(
+                                               catalog.shards->shards,
+                                               [&](const engine::ShardPlace& shard) {
+                                                 return is_under_repair(shard, root->raft->members, self);
+                                               });
   }
   const std::vector<port::Server> desired = node::desired_servers(catalog.members);
   if (root_lacks_voter(*root, desired, self) || root_lacks_voter(*data, desired, self)) return true;

@@ -26,7 +26,7 @@ namespace {
 /// systemd sets JOURNAL_STREAM to the device and inode of the stream that it reads.
 bool stderr_is_journal() {
   const char* stream = std::getenv("JOURNAL_STREAM");
-  struct stat file {};
+  struct stat file{};
   return stream != nullptr && ::fstat(STDERR_FILENO, &file) == 0 &&
          fmt::format("{}:{}", file.st_dev, file.st_ino) == stream;
 }

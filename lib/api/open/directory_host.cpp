@@ -56,7 +56,7 @@ std::string describe_silent_host(const std::string& directory) {
 
 /// The files decide, because a volume may belong to root and be writable for the application's group.
 std::uint32_t owner_of(const std::string& directory) {
-  struct stat status {};
+  struct stat status{};
   for (const char* file : {"/FORMAT", "/LOCK"}) {
     if (::stat((directory + file).c_str(), &status) == 0) return status.st_uid;
   }

@@ -104,8 +104,7 @@ std::string rate_text(std::uint64_t rate) {
 
 Result<PerPriority> read_weights(const OptionValues& values, std::string_view label, std::string_view typed) {
   std::string spaced = folded(typed);
-  std::replace_if(
-      spaced.begin(), spaced.end(), [](char c) { return c == ',' || c == '[' || c == ']'; }, ' ');
+  std::replace_if(spaced.begin(), spaced.end(), [](char c) { return c == ',' || c == '[' || c == ']'; }, ' ');
   std::istringstream words(spaced);
   PerPriority weights = limits::weights_default;
   std::size_t count = 0;

@@ -69,7 +69,7 @@ void check_items(const std::vector<Item>& items) {
 }
 
 /// Null if `message` is not a message, or if there is no memory for its records.
-const peerq_record* record_of(const peerq_message* message, RecordHandle MessageHandle::*record) noexcept {
+const peerq_record* record_of(const peerq_message* message, RecordHandle MessageHandle::* record) noexcept {
   auto* const found = find_handle<MessageHandle>(message);
   if (found == nullptr) return nullptr;
   const auto fill = [found] {

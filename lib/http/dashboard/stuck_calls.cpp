@@ -17,7 +17,7 @@ constexpr std::chrono::seconds scan_time_max{2};
 /// if the time runs out instead, `options.after` tells where to continue.
 template <class Options, class Page, class Item>
 bool scan_until(const Queue& queue, Result<Page> (Queue::*list)(const Options&) const,
-                std::vector<Item> Page::*items, Options& options, const auto& is_last) {
+                std::vector<Item> Page::* items, Options& options, const auto& is_last) {
   const auto deadline = std::chrono::steady_clock::now() + scan_time_max;
   do {
     const Page page = (queue.*list)(options).value();

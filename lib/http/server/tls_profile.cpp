@@ -59,7 +59,7 @@ bool load_trusted(SSL_CTX* context, const std::string& file) {
 
 Error load_identity(SSL_CTX* context, const TlsOptions& options) {
   if (Error error = load_chain(context, options.certificate_file); error != errc::ok) return error;
-  struct stat key {};
+  struct stat key{};
   if (::stat(options.key_file.c_str(), &key) == 0 && !os::is_protected_key(options.key_file, key))
     return {errc::config_insecure,
             fmt::format("other users have access to `tls.key_file` {} (mode {:04o}); run chmod 600 on it",

@@ -47,9 +47,7 @@ std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayl
                                              const std::map<QueueId, std::string>& names) {
   const auto* receive = request.as<ReceiveRequest>();
   std::vector<FetchedMessage> out;
-  for (std::size_t i = 0; i < with_payload_rows(
-                                  request, [](auto& rows) { return rows.size(); });
-       ++i) {
+  for (std::size_t i = 0; i < with_payload_rows(request, [](auto& rows) { return rows.size(); }); ++i) {
     FetchedMessage message{.queue = receive != nullptr ? request.reply.grants[i].queue : request.queue};
     const auto cause = corrupt.find(i);
     if (cause != corrupt.end()) {

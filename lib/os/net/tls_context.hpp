@@ -104,7 +104,7 @@ class TlsContext {
   using Versions = std::array<Version, 3>;
 
   static Version version_of(const std::string& file) noexcept {
-    struct stat status {};
+    struct stat status{};
     if (file.empty() || ::stat(file.c_str(), &status) != 0) return {};
     return {status.st_dev, status.st_ino, status.st_size, status.st_ctim.tv_sec, status.st_ctim.tv_nsec};
   }

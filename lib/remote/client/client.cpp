@@ -577,7 +577,9 @@ std::vector<std::shared_ptr<Request>> Client::withdraw() {
     requests = dispatcher_.withdraw();
   }
   if (connection != nullptr) connection->cancel();
-  { const std::lock_guard encoding(encode_mutex_); }
+  {
+    const std::lock_guard encoding(encode_mutex_);
+  }
   effects.made_progress = true;
   perform(effects);
   return requests;

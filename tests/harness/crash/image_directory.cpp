@@ -61,7 +61,7 @@ void ImageDirectory::remove_others(const Image& image) {
 ImageDirectory::Open& ImageDirectory::opened(const std::string& path) {
   const std::string whole = root_ + "/" + path;
   Open& open = open_[path];
-  struct stat facts {};
+  struct stat facts{};
   const bool there = stat(whole.c_str(), &facts) == 0;
   if (open.file >= 0 && there && facts.st_ino == open.inode) return open;
   forget(open);

@@ -212,15 +212,13 @@ void RecordedCalls::extend(const Delivery& delivery, Milliseconds duration) {
 }
 
 void RecordedCalls::purge() {
-  settle(
-      operation(Kind::purge), [&] { return queue_.purge(); }, [](Operation&, std::uint64_t) {});
+  settle(operation(Kind::purge), [&] { return queue_.purge(); }, [](Operation&, std::uint64_t) {});
 }
 
 void RecordedCalls::kick(const MessageId& id) {
   Operation asked = operation(Kind::kick);
   asked.message = to_string(id);
-  settle(
-      std::move(asked), [&] { return queue_.kick(std::span(&id, 1)); }, [](Operation&, std::uint64_t) {});
+  settle(std::move(asked), [&] { return queue_.kick(std::span(&id, 1)); }, [](Operation&, std::uint64_t) {});
 }
 
 void RecordedCalls::drained() {

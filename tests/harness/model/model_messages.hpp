@@ -86,7 +86,7 @@ struct ModelShard {
     look(queues.at(m.queue), m.group_id);
   }
 
-  void remove(const ModelMessage& m, std::uint64_t QueueRow::*total) {
+  void remove(const ModelMessage& m, std::uint64_t QueueRow::* total) {
     auto& queue = queues.at(m.queue);
     ++(queue.totals.*total);
     const std::string name = m.group_id;

@@ -207,34 +207,29 @@ PEERQ_EXPORT ssize_t pread(int file, void* data, size_t size, off_t offset) {
 
 PEERQ_EXPORT ssize_t write(int file, const void* data, size_t size) {
   const auto part = [&](std::size_t bytes) { return PEERQ_NEXT(write)(file, data, bytes); };
-  return tried_write(
-      file, "write", [&] { return part(size); }, [&] { return part(size / 2); });
+  return tried_write(file, "write", [&] { return part(size); }, [&] { return part(size / 2); });
 }
 PEERQ_EXPORT ssize_t pwrite(int file, const void* data, size_t size, off_t offset) {
   const auto part = [&](std::size_t bytes) { return PEERQ_NEXT(pwrite)(file, data, bytes, offset); };
-  return tried_write(
-      file, "pwrite", [&] { return part(size); }, [&] { return part(size / 2); });
+  return tried_write(file, "pwrite", [&] { return part(size); }, [&] { return part(size / 2); });
 }
 PEERQ_EXPORT ssize_t pwrite64(int file, const void* data, size_t size, off64_t offset) {
   const auto part = [&](std::size_t bytes) { return PEERQ_NEXT(pwrite64)(file, data, bytes, offset); };
-  return tried_write(
-      file, "pwrite", [&] { return part(size); }, [&] { return part(size / 2); });
+  return tried_write(file, "pwrite", [&] { return part(size); }, [&] { return part(size / 2); });
 }
 PEERQ_EXPORT ssize_t writev(int file, const iovec* parts, int count) {
   const auto half = [&] {
     const HalfOf half(parts, count);
     return PEERQ_NEXT(writev)(file, half.parts, half.count);
   };
-  return tried_write(
-      file, "writev", [&] { return PEERQ_NEXT(writev)(file, parts, count); }, half);
+  return tried_write(file, "writev", [&] { return PEERQ_NEXT(writev)(file, parts, count); }, half);
 }
 PEERQ_EXPORT ssize_t pwritev(int file, const iovec* parts, int count, off_t offset) {
   const auto half = [&] {
     const HalfOf half(parts, count);
     return PEERQ_NEXT(pwritev)(file, half.parts, half.count, offset);
   };
-  return tried_write(
-      file, "pwritev", [&] { return PEERQ_NEXT(pwritev)(file, parts, count, offset); }, half);
+  return tried_write(file, "pwritev", [&] { return PEERQ_NEXT(pwritev)(file, parts, count, offset); }, half);
 }
 
 PEERQ_EXPORT off_t lseek(int file, off_t offset, int whence) noexcept {

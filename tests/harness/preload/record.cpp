@@ -104,7 +104,7 @@ class Recording {
   void opened(int file, const std::string& path, int flags, bool existed) {
     OpenFile open;
     open.synced_writes = (flags & (O_DSYNC | O_SYNC)) != 0;
-    struct stat facts {};
+    struct stat facts{};
     fstat(file, &facts);
     open.directory = S_ISDIR(facts.st_mode);
     if (open.directory) {
@@ -298,11 +298,11 @@ int recorded_resize(int descriptor, Resize&& resize) {
   if (!recording.active()) return resize();
   const std::lock_guard lock(recording.mutex());
   const OpenFile* file = recording.file(descriptor);
-  struct stat before {};
+  struct stat before{};
   if (file != nullptr) fstat(descriptor, &before);
   const int result = resize();
   const KeepErrno keep;
-  struct stat after {};
+  struct stat after{};
   if (result != 0 || file == nullptr || fstat(descriptor, &after) != 0 || after.st_size == before.st_size)
     return result;
   recording.add(

@@ -134,8 +134,7 @@ class BareShards {
     void step(node::Round&) override {
       node::Mailbox::Taken mail = strand.mailbox().take();
       view.refresh();
-      node::Mailbox::handle(
-          std::move(mail), [](const node::RequestPointer&) {}, [](Task& task) { task(); });
+      node::Mailbox::handle(std::move(mail), [](const node::RequestPointer&) {}, [](Task& task) { task(); });
       if (poll) poll();
       view.publish();
     }

@@ -17,7 +17,7 @@ inline std::uint64_t disk_usage(const std::string& directory) {
   std::uint64_t blocks = 0;
   std::uint64_t sizes = 0;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(directory)) {
-    struct stat facts {};
+    struct stat facts{};
     if (stat(entry.path().c_str(), &facts) != 0) continue;
     blocks += 512 * static_cast<std::uint64_t>(facts.st_blocks);
     sizes += static_cast<std::uint64_t>(facts.st_size);

@@ -48,9 +48,8 @@ concept TakesBatchUnderPlainName =
 static_assert(!TakesBatchUnderPlainName<Queue> && !TakesBatchUnderPlainName<Topic>);
 
 template <class Second>
-concept SendableInBraces = requires(Queue queue, Second second) {
-  queue.send_async({"a", second}, AnyAnswer());
-};
+concept SendableInBraces =
+    requires(Queue queue, Second second) { queue.send_async({"a", second}, AnyAnswer()); };
 static_assert(SendableInBraces<std::size_t> && !SendableInBraces<const char*>);
 
 template <class Answer>

@@ -17,7 +17,7 @@ namespace {
 class InterruptingHandler {
  public:
   InterruptingHandler() {
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = [](int) {};
     REQUIRE(sigaction(SIGUSR1, &action, &previous_) == 0);
   }
@@ -26,7 +26,7 @@ class InterruptingHandler {
   ~InterruptingHandler() { sigaction(SIGUSR1, &previous_, nullptr); }
 
  private:
-  struct sigaction previous_ {};
+  struct sigaction previous_{};
 };
 
 TEST_CASE("a blocked receive goes on waiting after a signal", "[api][ways][every_way]") {

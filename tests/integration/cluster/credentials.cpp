@@ -129,7 +129,8 @@ std::time_t begin_of(const Certificate& one) { return seconds_of(X509_get0_notBe
 std::time_t end_of(const Certificate& one) { return seconds_of(X509_get0_notAfter(one.get())); }
 
 /// Rewrites a certificate in the file as if it had been signed `age` seconds ago, for `lifetime` seconds.
-Certificate redate(const std::string& path, std::string Parts::*part, std::time_t age, std::time_t lifetime) {
+Certificate redate(const std::string& path, std::string Parts::* part, std::time_t age,
+                   std::time_t lifetime) {
   const Parts parts = parts_of(path);
   Certificate certificate = parse_certificate(parts.*part);
   const std::time_t signed_at = std::time(nullptr) - age;
@@ -367,7 +368,7 @@ TEST_CASE("credentials file: creating overwrites nothing, and renewing changes o
   for (auto& renewal : renewals) CHECK(renewal.get());
   CHECK(renew_cluster_credentials(link).value().hosts.size() == 6);
 
-  struct stat status {};
+  struct stat status{};
   REQUIRE(::stat(site.file.c_str(), &status) == 0);
   CHECK(status.st_uid == owner);
   CHECK((status.st_mode & 0777) == 0440);

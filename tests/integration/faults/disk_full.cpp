@@ -112,11 +112,8 @@ void close(Node& node) { REQUIRE_NOTHROW(node.close().value()); }
 
 /// Room comes with the checkpoint that follows the deletes, and not only when the store shrinks after 10 s.
 bool accepts_soon(const Queue& queue, std::uint64_t number) {
-  return eventually(
-      [&] {
-        return queue.send(history::make_body({1, number}, 1'000)).has_value();
-      },
-      8s, 200ms);
+  return eventually([&] { return queue.send(history::make_body({1, number}, 1'000)).has_value(); }, 8s,
+                    200ms);
 }
 
 /// Whether the node says that it is full, which a checkpoint takes back when it has made room inside the

@@ -44,7 +44,7 @@ void prepare_for(const Scene& scene, uid_t owner) {
 std::string files_of_other_users(const Scene& scene) {
   std::string found;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(scene.path)) {
-    struct stat status {};
+    struct stat status{};
     if (::lstat(entry.path().c_str(), &status) == 0 && status.st_uid != service_user)
       found += entry.path().string() + ' ';
   }

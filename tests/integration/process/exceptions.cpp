@@ -73,8 +73,7 @@ TEST_CASE("exceptions: one from a completion handler fails the node and ends its
       std::async(std::launch::async, [&empty] { return empty.receive({.wait = 1h}).error().code; });
   Consumer consumer(empty, {}, [](const Delivery&) {});
 
-  queue.send_async(
-      "first", {}, [](const Result<Sent>&) { throw std::runtime_error("a bug"); }, where);
+  queue.send_async("first", {}, [](const Result<Sent>&) { throw std::runtime_error("a bug"); }, where);
   CHECK(answer.get().error().code == errc::node_failed);
   CHECK(blocked.get() == errc::node_failed);
   consumer.stop();

@@ -34,7 +34,7 @@ std::string process_settings() {
   sigset_t blocked{};
   ::pthread_sigmask(SIG_SETMASK, nullptr, &blocked);
   for (int number = 1; number <= SIGSYS; ++number) {
-    struct sigaction action {};
+    struct sigaction action{};
     ::sigaction(number, nullptr, &action);
     text += fmt::format("signal {}: {} {}\n", number, fmt::ptr(action.sa_handler),
                         ::sigismember(&blocked, number));

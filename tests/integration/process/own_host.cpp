@@ -353,8 +353,7 @@ TEST_CASE("own host: an exception from a handler ends the client's calls, and fr
   const Queue empty = client.declare_queue("empty").value();
   empty.receive_async({.wait = 1h}, answer);
   auto blocked = std::async(std::launch::async, [&] { return empty.receive({.wait = 1h}).error().code; });
-  jobs.send_async(
-      "first", {}, [](const Result<Sent>&) { throw std::runtime_error("a bug"); }, where);
+  jobs.send_async("first", {}, [](const Result<Sent>&) { throw std::runtime_error("a bug"); }, where);
   CHECK(answer.get().error() == errc::node_failed);
   CHECK(blocked.get() == errc::node_failed);
   Client next = scene.open();

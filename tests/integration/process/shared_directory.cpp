@@ -273,7 +273,7 @@ TEST_CASE("shared directory: root is only a client where its files would not be 
   CHECK_THAT(jobs.within(100ms).statistics().error().detail, ContainsSubstring("belongs to uid 65534"));
   CHECK(client.close());
   for (const auto& entry : std::filesystem::recursive_directory_iterator(scene.path)) {
-    struct stat status {};
+    struct stat status{};
     CHECK((::stat(entry.path().c_str(), &status) == 0 && status.st_uid == owner));
   }
 }

@@ -101,8 +101,7 @@ TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queu
   const SharedWithForks<std::atomic<int>> race;
   ForkedProcess script([&] { run_script_until_step_2(scene); });
   ForkedProcess application([&] {
-    wait_until(
-        "the race begins", [&] { return *race == 1; }, wait_limit, 2ms);
+    wait_until("the race begins", [&] { return *race == 1; }, wait_limit, 2ms);
     *race = 2;
     const Client client = scene.open();
     *race = 3;
@@ -112,8 +111,7 @@ TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queu
   Client sender = open_as_script(scene);
   const Queue cache = sender.open_queue("cache").value();
   *race = 1;
-  wait_until(
-      "the application opens", [&] { return *race >= 2; }, wait_limit, 2ms);
+  wait_until("the application opens", [&] { return *race >= 2; }, wait_limit, 2ms);
   const auto sent = cache.send("kept");
   CAPTURE(sent.error().text());
   wait_until("the race ends", [&] { return *race == 3; });

@@ -128,7 +128,9 @@ TEST_CASE("the directory of a killed process can be inspected, and nothing in it
   CHECK(state == read_file(store + "/state/data.mdb"));
 
   // After a clean end the last checkpoint has everything.
-  { REQUIRE(Node::open({.data_dir = store}).value().close()); }
+  {
+    REQUIRE(Node::open({.data_dir = store}).value().close());
+  }
   const auto closed = inspect(store, {.check = true}).value();
   CHECK(closed.damage_count == 0);
   REQUIRE(closed.queues.size() == 1);

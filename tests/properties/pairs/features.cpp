@@ -97,7 +97,7 @@ Milliseconds postponement(const JobPlan& job) { return 100ms + job.wave * 1500ms
 template <class Field, class Value>
 struct SendSample {
   const char* name;
-  Field SendOptions::*field;
+  Field SendOptions::* field;
   Value value;
 
   Feature feature() const {
@@ -109,9 +109,7 @@ template <class Field, class Value>
 SendSample(const char*, Field SendOptions::*, Value) -> SendSample<Field, Value>;
 
 template <class... Fields>
-concept LeavesOutSendOption = requires(Fields... fields) {
-  SendOptions{fields..., {}};
-};
+concept LeavesOutSendOption = requires(Fields... fields) { SendOptions{fields..., {}}; };
 
 template <class... Fields, class... Values>
 void add_send_samples(std::vector<Feature>& features, const SendSample<Fields, Values>&... samples) {

@@ -138,7 +138,9 @@ TEST_CASE("a torn last line is skipped, even after a new writer appends to the f
   History history = read_files({path});
   CHECK(history.operations.size() == 1);
   CHECK(history.damaged_lines == 1);
-  { Recorder(path, 2).begin({}); }
+  {
+    Recorder(path, 2).begin({});
+  }
   history = read_files({path});
   CHECK(history.operations.size() == 2);
   CHECK(history.damaged_lines == 1);

@@ -48,8 +48,7 @@ struct Backlog : NodeRig {
   }
 
   /// Notes each job in `started`, and then calls `work` with its number.
-  Consumer consume(
-      std::function<void(int)> work = [](int) {}, ConsumerOptions options = {}) {
+  Consumer consume(std::function<void(int)> work = [](int) {}, ConsumerOptions options = {}) {
     return {jobs, std::move(options), [this, then = std::move(work)](const Delivery& job) {
               started.push_back(number_of(job));
               then(started.back());

@@ -95,7 +95,7 @@ struct DegradedPeer : SimRig {
   std::string spread_queue;
 };
 
-int total(const std::vector<Second>& seconds, int Second::*field) {
+int total(const std::vector<Second>& seconds, int Second::* field) {
   int sum = 0;
   for (const auto& second : seconds) sum += second.*field;
   return sum;

@@ -23,8 +23,7 @@ struct RestartedPeer : SimRig {
   }
   std::shared_ptr<const port::Permissions> users() { return service(peer)->permissions(); }
   /// Kills the peer the moment that it has applied a change, before a checkpoint can hold it.
-  void crash_when(
-      const std::function<bool()>& applied, const std::function<void()>& change = [] {}) {
+  void crash_when(const std::function<bool()>& applied, const std::function<void()>& change = [] {}) {
     // From an event: blocking calls do not return while a simulated write is in progress.
     std::function<void()> poll = [&] {
       if (applied()) {

@@ -20,7 +20,7 @@ struct QueryGroup {
 /// Returns whether `test` accepts the traits of the queries in `Group`, and of no other.
 template <class Group, class... Query>
 constexpr bool holds_just_for(auto test, QueryList<Query...>) {
-  return ((test(Query::traits) == Group::template has<Query>)&&...);
+  return ((test(Query::traits) == Group::template has<Query>) && ...);
 }
 template <class... Query>
 constexpr bool just(auto test) {

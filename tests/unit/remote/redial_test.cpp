@@ -307,8 +307,7 @@ TEST_CASE("redial: a server that drops every connection around the login is dial
   const bool forwards = GENERATE(true, false);
   CAPTURE(logs_in, forwards);
   std::minstd_rand random;
-  Connector connector(
-      {"a"}, forwards, [](const ClientLink&, Milliseconds) { return nullptr; }, random);
+  Connector connector({"a"}, forwards, [](const ClientLink&, Milliseconds) { return nullptr; }, random);
   SteadyTime now;
   int dials = 0;
   for (; now < SteadyTime() + 60s; now = connector.dial_at(), ++dials) {

@@ -28,7 +28,7 @@ void leave_stale(const std::string& path) {
 }
 
 mode_t rights_of(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   REQUIRE(::stat(path.c_str(), &status) == 0);
   return status.st_mode & 0777;
 }
@@ -107,7 +107,9 @@ TEST_CASE("a listener leaves the file of its successor alone", "[transports]") {
   first->remove();
   const auto second = SocketFile::make(path, false);
   REQUIRE(second);
-  { const auto gone = std::move(first); }
+  {
+    const auto gone = std::move(first);
+  }
   CHECK(connect_to(make_socket(), path) == ConnectResult::connected);
 }
 

@@ -106,7 +106,7 @@ std::uint64_t MessageOutput::unread_bytes() const {
 
 MessageOutput::MessageOutput(bool await_reader) {
   (void)std::signal(SIGPIPE, SIG_IGN);
-  struct stat status {};
+  struct stat status{};
   if (::fstat(STDOUT_FILENO, &status) != 0) fail_standard_output();
   is_file_ = S_ISREG(status.st_mode);
   can_close_ = S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode);

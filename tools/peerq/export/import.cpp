@@ -36,7 +36,7 @@ class ImportInput {
   explicit ImportInput(const std::string& path) : name_(path == "-" ? "standard input" : path) {
     if (path != "-") file_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
     if (file_ < 0) refuse_usage(fmt::format("cannot read {}: {}", path, std::strerror(errno)));
-    struct stat facts {};
+    struct stat facts{};
     if (::fstat(file_, &facts) == 0 && S_ISREG(facts.st_mode)) start_ = ::lseek(file_, 0, SEEK_CUR);
   }
   ImportInput(const ImportInput&) = delete;

@@ -48,7 +48,7 @@ class HiddenTyping {
   HiddenTyping(int file, std::string_view prompt) {
     terminal = file;
     ::tcgetattr(file, &settings);
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = &restore_and_raise;
     for (std::size_t i = 0; i < signals.size(); ++i) {
       ::sigaction(signals[i], nullptr, &previous_[i]);
@@ -82,7 +82,7 @@ class HiddenTyping {
 
 /// Other users must be able neither to read the secret nor to replace it.
 Result<void> check_secret_file(const std::string& path, int file) {
-  struct stat status {};
+  struct stat status{};
   if (::fstat(file, &status) != 0) return read_failure(path);
   if (S_ISDIR(status.st_mode)) return Error(errc::invalid_argument, path + " is a directory, not a file");
   const bool own = status.st_uid == ::geteuid();

@@ -28,14 +28,14 @@ void use_default_action(int signal) noexcept {
 
 void let_interrupts_end_process() noexcept {
   for (const int signal : {SIGINT, SIGTERM}) {
-    struct sigaction inherited {};
+    struct sigaction inherited{};
     ::sigaction(signal, nullptr, &inherited);
     if (inherited.sa_handler != SIG_IGN) use_default_action(signal);
   }
 }
 
 void catch_interrupts() {
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = &note_interrupt;
   action.sa_flags = SA_RESTART;
   for (const int signal : {SIGINT, SIGTERM}) ::sigaction(signal, &action, nullptr);

@@ -41,9 +41,7 @@ struct FieldList<ShardOptions> {
 template <class T, class... Fields>
 concept BeginsWithFields = requires(Fields... fields) { T{fields...}; };
 template <class T, class... Fields>
-concept HasFurtherField = requires(Fields... fields) {
-  T{fields..., {}};
-};
+concept HasFurtherField = requires(Fields... fields) { T{fields..., {}}; };
 
 }  // namespace detail
 

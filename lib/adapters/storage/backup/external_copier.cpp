@@ -26,7 +26,7 @@ constexpr std::uint64_t joined_map_size = std::uint64_t{1} << 40;
 /// file while the node is starting to use it.
 bool is_locked(const std::string& folder) {
   const Descriptor file(os::open_file(folder + "/lock.mdb", O_RDONLY));
-  struct flock lock {};
+  struct flock lock{};
   lock.l_type = F_WRLCK;
   lock.l_whence = SEEK_SET;
   lock.l_len = 1;

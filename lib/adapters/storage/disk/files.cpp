@@ -19,7 +19,7 @@ namespace {
 
 Result<void> check_link(const std::string& path) {
   const uid_t owner = os::foreign_owner_of_parent(path);
-  struct stat status {};
+  struct stat status{};
   if (owner == 0 || lstat(path.c_str(), &status) != 0 || !S_ISLNK(status.st_mode)) return {};
   if (stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode) && status.st_uid == owner) return {};
   return Error(
@@ -31,7 +31,7 @@ Result<void> check_link(const std::string& path) {
 
 bool is_unlinked(int descriptor) noexcept {
   // Not fstat: asking for timestamps makes recent kernels update the inode at the next write.
-  struct statx info {};
+  struct statx info{};
   if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &info) != 0) return false;
   return (info.stx_mask & STATX_NLINK) != 0 && info.stx_nlink == 0;
 }
@@ -84,17 +84,17 @@ std::string parent_of(const std::string& path) {
 }
 
 bool path_exists(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return stat(path.c_str(), &info) == 0;
 }
 
 std::uint64_t file_size(int descriptor) {
-  struct stat info {};
+  struct stat info{};
   return fstat(descriptor, &info) == 0 ? static_cast<std::uint64_t>(info.st_size) : 0;
 }
 
 std::uint64_t file_size(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return stat(path.c_str(), &info) == 0 ? static_cast<std::uint64_t>(info.st_size) : 0;
 }
 
@@ -106,7 +106,7 @@ FilePlace::FilePlace(int descriptor, std::string path)
 
 /// Like `is_unlinked`, it must not ask for timestamps.
 std::optional<FilePlace::Inode> FilePlace::inode_at(int descriptor, const char* path) noexcept {
-  struct statx info {};
+  struct statx info{};
   if (statx(descriptor, path, AT_EMPTY_PATH, STATX_TYPE | STATX_INO, &info) != 0) return std::nullopt;
   return Inode{{info.stx_dev_major, info.stx_dev_minor}, info.stx_ino, S_ISDIR(info.stx_mode)};
 }
@@ -140,7 +140,7 @@ std::optional<std::string> FilePlace::current_path() const {
 }
 
 std::uint64_t free_bytes_of(int descriptor) {
-  struct statvfs info {};
+  struct statvfs info{};
   if (fstatvfs(descriptor, &info) != 0) return 0;
   return std::uint64_t{info.f_bavail} * info.f_frsize;
 }

@@ -23,7 +23,7 @@ using FileIdentity = std::pair<dev_t, ino_t>;
 
 /// None if the path cannot be read.
 inline std::optional<FileIdentity> file_identity(const std::string& path) noexcept {
-  struct stat status {};
+  struct stat status{};
   if (::stat(path.c_str(), &status) != 0) return std::nullopt;
   return FileIdentity(status.st_dev, status.st_ino);
 }
@@ -48,7 +48,7 @@ class LockableFile {
   /// The `errno` of the open, or 0.
   int open_error() const noexcept { return open_error_; }
   std::optional<FileIdentity> identity() const noexcept {
-    struct stat status {};
+    struct stat status{};
     if (::fstat(descriptor(), &status) != 0) return std::nullopt;
     return FileIdentity(status.st_dev, status.st_ino);
   }
@@ -81,7 +81,7 @@ class LockableFile {
  private:
   /// A length of 0 means all bytes.
   static struct flock range_of(short type, off_t start, off_t length) noexcept {
-    struct flock range {};
+    struct flock range{};
     range.l_type = type;
     range.l_whence = SEEK_SET;
     range.l_start = start;

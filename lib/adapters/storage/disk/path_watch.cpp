@@ -56,7 +56,7 @@ bool PathEvents::watch(const std::string& file) {
     if (!add(file.substr(0, end), IN_ONLYDIR)) return false;
   }
   // The removal of an open file is reported as a change of its number of links.
-  struct stat status {};
+  struct stat status{};
   return add(file, IN_ATTRIB) && lstat(file.c_str(), &status) == 0 && S_ISREG(status.st_mode);
 }
 

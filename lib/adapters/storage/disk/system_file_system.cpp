@@ -38,7 +38,7 @@ constexpr std::uint64_t quota_metadata_bytes = std::uint64_t{1} << 20;
 constexpr int populate_write_advice = 23;
 
 bool is_on_btrfs(int descriptor) {
-  struct statfs system {};
+  struct statfs system{};
   return fstatfs(descriptor, &system) == 0 && static_cast<std::uint32_t>(system.f_type) == btrfs_type;
 }
 
@@ -140,8 +140,8 @@ const char* network_file_system(std::uint64_t type) noexcept {
 }
 
 Result<port::FileSystemInfo> SystemFileSystem::facts(const std::string& path) {
-  struct statfs system {};
-  struct statvfs portable {};
+  struct statfs system{};
+  struct statvfs portable{};
   if (statfs(path.c_str(), &system) != 0 || statvfs(path.c_str(), &portable) != 0) {
     return Error(errc::data_dir_unsupported,
                  fmt::format("{}: cannot query the file system: {}", path, std::strerror(errno)));
@@ -160,7 +160,7 @@ Result<port::FileSystemInfo> SystemFileSystem::facts(const std::string& path) {
 }
 
 Result<std::uint64_t> SystemFileSystem::free_bytes(int descriptor) {
-  struct statvfs portable {};
+  struct statvfs portable{};
   if (fstatvfs(descriptor, &portable) != 0) {
     return Error(errc::data_dir_unsupported,
                  fmt::format("cannot query the free disk space: {}", std::strerror(errno)));
@@ -170,7 +170,7 @@ Result<std::uint64_t> SystemFileSystem::free_bytes(int descriptor) {
 
 Result<std::uint64_t> SystemFileSystem::allocated_bytes(int descriptor) {
   constexpr std::uint64_t unit = 512;  // regardless of the block size; see stat(2)
-  struct stat facts {};
+  struct stat facts{};
   if (fstat(descriptor, &facts) != 0) {
     return Error(errc::data_dir_unsupported,
                  fmt::format("cannot query the size of a data file: {}", std::strerror(errno)));
@@ -179,7 +179,7 @@ Result<std::uint64_t> SystemFileSystem::allocated_bytes(int descriptor) {
 }
 
 bool copies_on_write(int descriptor) {
-  struct statfs system {};
+  struct statfs system{};
   if (fstatfs(descriptor, &system) != 0) return false;
   return is_copy_on_write_type(static_cast<std::uint32_t>(system.f_type)) || has_shared_extents(descriptor);
 }
@@ -189,7 +189,7 @@ void overwrite_lock_file_in_place(int descriptor) {
   int flags = 0;
   if (ioctl(descriptor, FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOCOW_FL) != 0) return;
   // Every user of the file locks its first byte. The lock ends when the descriptor is closed.
-  struct flock lock {};
+  struct flock lock{};
   lock.l_type = F_WRLCK;
   lock.l_whence = SEEK_SET;
   lock.l_len = 1;

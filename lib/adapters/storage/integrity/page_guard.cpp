@@ -97,7 +97,7 @@ PageGuard::~PageGuard() {
 
 /// Maps the file at its current size. The map may be longer, but must not be touched beyond the file's end.
 Result<void> PageGuard::map_file() {
-  struct stat facts {};
+  struct stat facts{};
   if (fstat(descriptor_.number(), &facts) != 0) return read_error(errno, path_);
   file_size_ = static_cast<std::uint64_t>(facts.st_size);
   if (file_size_ <= mapped_) return {};

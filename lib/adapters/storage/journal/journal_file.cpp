@@ -97,7 +97,7 @@ Result<void> JournalFile::resize(std::uint64_t size) const {
 }
 
 Result<std::uint64_t> JournalFile::size() const {
-  struct stat info {};
+  struct stat info{};
   if (::fstat(file_.number(), &info) != 0) return failure(errno, "cannot be read");
   return static_cast<std::uint64_t>(info.st_size) / journal_block * journal_block;
 }

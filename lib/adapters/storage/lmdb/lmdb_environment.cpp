@@ -53,7 +53,7 @@ errc code_of(int code) noexcept {
 }
 
 bool disk_is_full(int descriptor) noexcept {
-  struct statvfs stats {};
+  struct statvfs stats{};
   if (fstatvfs(descriptor, &stats) != 0) return false;
   return stats.f_bavail * stats.f_frsize < full_below_bytes;
 }

@@ -40,10 +40,9 @@ void RunReader::load_segments(Run& run) const {
 }
 
 RunReader::Segment* RunReader::segment_for(Run& run, const SortKey& key) noexcept {
-  const auto found =
-      std::partition_point(run.segments.begin(), run.segments.end(), [&](const Segment& segment) {
-        return SortKey{segment.high, segment.low, segment.last} < key;
-      });
+  const auto found = std::partition_point(
+      run.segments.begin(), run.segments.end(),
+      [&](const Segment& segment) { return SortKey{segment.high, segment.low, segment.last} < key; });
   return found == run.segments.end() ? nullptr : &*found;
 }
 

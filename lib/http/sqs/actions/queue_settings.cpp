@@ -17,7 +17,7 @@ constexpr std::string_view settings_tag = "peerq.sqs";
 
 struct StoredNumber {
   std::string_view key;
-  std::int64_t QueueSettings::*field;
+  std::int64_t QueueSettings::* field;
   IntegerRange range;
 };
 
@@ -35,7 +35,7 @@ constexpr std::array<StoredNumber, 9> stored_numbers{{
 
 struct StoredText {
   std::string_view key;
-  std::string QueueSettings::*field;
+  std::string QueueSettings::* field;
 };
 
 constexpr std::array<StoredText, 4> stored_texts{{

@@ -77,8 +77,7 @@ void run_dead_letter_trial(const std::string& directory, const Version& released
   if (failed.statistics().value().ready != 1)
     throw std::runtime_error("the commands left the wrong number of dead letters in " + released.name);
   Child(stage.directory(), "redrive", {current.tool, "-s", address, "redrive", "failed"}).finish();
-  wait_until(
-      "both are redriven", [&] { return orders.statistics().value().ready == 2; }, 2min, costly_pause);
+  wait_until("both are redriven", [&] { return orders.statistics().value().ready == 2; }, 2min, costly_pause);
   client.close().value();
   serving.stop();
 }

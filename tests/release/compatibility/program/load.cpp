@@ -35,8 +35,7 @@ class Load {
         work_(create("work", {.visibility_timeout = 1h, .dead_letter_queue = prefix + "dead"})),
         dead_(service.open_queue(prefix + "dead").value()),
         bursts_(create("bursts", {.visibility_timeout = 1h})) {
-    change(
-        "add_user", [&] { return service.add_user(prefix + "user"); }, errc::user_exists);
+    change("add_user", [&] { return service.add_user(prefix + "user"); }, errc::user_exists);
   }
 
   void produce() {
@@ -92,8 +91,7 @@ class Load {
     change(
         "revoke", [&] { return service_.revoke(prefix_ + "user", name, Right::send); },
         errc::invalid_argument);
-    change(
-        "delete_queue", [&] { return service_.delete_queue(name); }, errc::queue_not_found);
+    change("delete_queue", [&] { return service_.delete_queue(name); }, errc::queue_not_found);
     std::this_thread::sleep_for(50ms);
   }
 

@@ -69,10 +69,7 @@ void PoolHost::run() {
 
 std::vector<ExecutorKind> threaded_executors() {
   return {
-      {"own threads",
-       [] {
-         return ExecutorUnderTest{nullptr, runtime::make_thread_executor().value()};
-       }},
+      {"own threads", [] { return ExecutorUnderTest{nullptr, runtime::make_thread_executor().value()}; }},
       {"a host's pool",
        [] {
          auto host = std::make_unique<PoolHost>(3);

@@ -18,7 +18,7 @@ using namespace peerq;
 namespace {
 
 unsigned mode_of(const std::string& path) {
-  struct stat facts {};
+  struct stat facts{};
   REQUIRE(stat(path.c_str(), &facts) == 0);
   return facts.st_mode & 07777;
 }

@@ -102,8 +102,7 @@ TEST_CASE("erased rows are invisible at once, are removed in batches, and leave 
   change(file, every, "body");
   for (std::uint64_t round = 0; round < 16; ++round) {
     CAPTURE(round);
-    change(
-        file, [&](std::uint64_t number) { return number % 16 == round; }, "", round % 5 != 4);
+    change(file, [&](std::uint64_t number) { return number % 16 == round; }, "", round % 5 != 4);
     REQUIRE(file.open());
     CHECK(has_only(file, [&](std::uint64_t number) { return number % 16 > round; }));
     if (round < 4) CHECK(stored_rows(file, TableId::payloads) == message_count);
@@ -198,8 +197,7 @@ TEST_CASE("an inspection accepts erased rows, and finds a message whose payload 
     const auto is_large = [](std::uint64_t number) { return number == 600; };
     change(file, is_large, std::string(10'000, 'l'));
     change(file, std::not_fn(is_large), "small");
-    change(
-        file, [](std::uint64_t number) { return number == 7 || number == 600; }, "");
+    change(file, [](std::uint64_t number) { return number == 7 || number == 600; }, "");
   }
   CHECK(damages().count() == 0);
   {

@@ -34,7 +34,7 @@ TEST_CASE("free pages are punched only when no reader and neither meta page refe
   };
   const auto blocks_after_punch = [&] {
     REQUIRE(punch_free_pages(*environment));
-    struct stat facts {};
+    struct stat facts{};
     REQUIRE(fstat(environment->descriptor(), &facts) == 0);
     return static_cast<std::size_t>(facts.st_blocks) * 512;
   };

@@ -164,7 +164,7 @@ class GroupCache {
     node.next_by_number = std::exchange(by_number_[slot(mix(node.number))], &node);
     node.next_by_name = std::exchange(by_name_[slot(node.name_hash)], &node);
   }
-  static void unlink(Node*& first, Node* Node::*next, const Node& node) noexcept {
+  static void unlink(Node*& first, Node* Node::* next, const Node& node) noexcept {
     Node** at = &first;
     while (*at != &node) at = &((*at)->*next);
     *at = node.*next;
