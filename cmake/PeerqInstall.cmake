@@ -1,5 +1,5 @@
 # Install rules: headers, libraries, the CMake package and the pkg-config files, all with the same names.
-# The components `library`, `c_library` and `development` become separate packages (PeerqPackages.cmake).
+# The components `c_library` and `development` become separate packages (PeerqPackages.cmake).
 #
 # tools/package includes this file again for the archive. It sets peerq_variant to the prefix of its targets'
 # names, and peerq_pc_rpath to the linker option with which a program finds the libraries.

@@ -1,10 +1,8 @@
-# A toolchain file for arm64 Linux, with the cross compiler of Debian's package g++-aarch64-linux-gnu.
+# An untested toolchain file for arm64 Linux. It needs aarch64-linux-gnu-g++ in version 16.
 #   -DCMAKE_SYSROOT=DIR                     the arm64 libraries; without it, those installed as NAME:arm64
 #   -DCMAKE_CROSSCOMPILING_EMULATOR=...     optional, such as "qemu-aarch64;-L;DIR"
-#
-# `tests/release/platforms/arm64.sh . DIR sysroot` unpacks Debian's arm64 libraries into DIR/sysroot. With
-# that sysroot, also pass -DPEERQ_BUILD_EXAMPLES=OFF and -DPEERQ_BUILD_BENCHMARKS=OFF. The build uses the
-# build machine's `capnp`. Without an emulator, the manual page and the completion are not installed.
+# The build uses the build machine's `capnp`. Without an emulator, the manual page and the completion are not
+# installed.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
 set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)

@@ -1,9 +1,7 @@
-# ./run package; sourced by run. Every kind of package is linked from the objects of one build, which has the
-# pinned releases of LMDB and libraft compiled in. It downloads Debian's sources of those two, and of Cap'n
-# Proto, fmt and prometheus-cpp.
+# ./run package; sourced by run. Every kind of package is linked from the objects of one build, which has LMDB
+# and libraft compiled in. It downloads Debian's sources of those two, and of Cap'n Proto and prometheus-cpp.
 
 package_kinds="archive debs tool image wheel"
-c_library=lib/bindings/c/libpeerq_c.so.1
 
 # configure_bundled PRESET: from now on, the preset's tree has the LMDB and libraft of the packages. Their
 # sources come from apt's Debian archive. Without one, CMake downloads them from their authors.
@@ -45,26 +43,12 @@ unpack_debian_sources() (
   echo "$wanted" >versions
 )
 
-# The Debian packages that own the files on the standard input.
-owning_packages() {
-  sort -u | xargs dpkg-query -S 2>/dev/null | sed -n 's/^\([^ :,]*\)[:,].*/\1/p' | sort -u
-}
-
 # linked_packages TREE MAP...: the Debian packages whose headers or static libraries went into the files
 # that have these linker maps.
 linked_packages() {
   { ninja -C "$1" -t deps && shift && cat "$@"; } |
-    grep -oE '/usr/include/[^ ]+|/(usr/)?lib/[^ :(]+\.a\b' | sort -u | xargs realpath -q | owning_packages
-}
-
-# wheel_packages TREE: the Debian packages whose headers or libraries went into the C library.
-wheel_packages() {
-  {
-    ninja -C "$1" -t inputs peerq_c | grep '\.o$' | xargs ninja -C "$1" -t deps |
-      grep -oE '/usr/include/[^ ]+' | sort -u | xargs realpath -q
-    # The package database has some libraries below /lib, and others below /usr/lib.
-    ldd "$1/$c_library" | awk '$3 ~ /^\// { print $3 }' | xargs realpath | sed 's|^/usr|*|'
-  } | owning_packages
+    grep -oE '/usr/include/[^ ]+|/(usr/)?lib/[^ :(]+\.a\b' | sort -u | xargs realpath -q | sort -u |
+    xargs dpkg-query -S 2>/dev/null | sed -n 's/^\([^ :,]*\)[:,].*/\1/p' | sort -u
 }
 
 # licence_texts TREE PACKAGE...: the licences of peerq and of what it bundles, the packages' copyright files,
@@ -81,6 +65,8 @@ licence_texts() {
     heading "$library $release, ${text##*/}"
     cat "$text"
   done
+  heading "libstdc++ $("${CXX:-c++}" -dumpfullversion)"
+  echo "Copyright Free Software Foundation, Inc. Under the GPL 3, with the GCC Runtime Library Exception 3.1."
   shift
   notices=$(dpkg-query -W -f '${source:Package} ${source:Version} /usr/share/doc/${Package}/copyright\n' \
     "$@" | sort -u -k 1,1)
@@ -127,9 +113,10 @@ package_image() {
 }
 
 package_wheel() {
-  licence_texts "$tree" $(wheel_packages "$tree") >"$staging/wheel-licences.txt"
-  logged "$tree.wheel.log" /usr/bin/python3 -B "$root/tools/package/python_wheel.py" "$tree/$c_library" \
-    "$staging/wheel-licences.txt" "$made"
+  licence_texts "$tree" $(linked_packages "$tree" "$tree/tools/package/archive_peerq_c.map") \
+    >"$staging/wheel-licences.txt"
+  logged "$tree.wheel.log" /usr/bin/python3 -B "$root/tools/package/python_wheel.py" \
+    "$tree/tools/package/libpeerq_c.so.1" "$staging/wheel-licences.txt" "$made"
 }
 
 # build_for_packages KIND...: all downloads come first, so that none fails after the long compilation.
@@ -137,21 +124,16 @@ build_for_packages() {
   targets= && groups=
   for kind in "$@"; do
     case $kind in
-      archive) targets="$targets peerq_archive" groups="$groups linked_in" ;;
+      archive) targets="$targets peerq_archive" ;;
       debs) targets="$targets all" ;;
-      tool) targets="$targets peerq_static" groups="$groups linked_in" ;;
-      image) targets="$targets peerq_static" groups="$groups linked_in image" ;;
-      wheel) targets="$targets peerq_c" ;;
+      tool) targets="$targets peerq_static" ;;
+      image) targets="$targets peerq_static" groups=image ;;
+      wheel) targets="$targets archive_peerq_c" ;;
     esac
   done
-  need build package $groups
+  need build package linked_in $groups
   configure_bundled package
-  case $groups in
-    *linked_in*)
-      unpack_debian_sources "$(cd "$(tree_of package)" && pwd)/debian_sources" \
-        libcapnp-dev libfmt-dev prometheus-cpp-dev
-      ;;
-  esac
+  unpack_debian_sources "$(cd "$(tree_of package)" && pwd)/debian_sources" libcapnp-dev prometheus-cpp-dev
   build package $(printf '%s\n' $targets | sort -u)
 }
 

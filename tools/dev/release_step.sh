@@ -218,7 +218,7 @@ try_archive() {
   echo "archive: $counts"
 }
 
-# The wheel goes into a virtual environment, and the Debian packages into a bare root.
+# The wheel goes into a virtual environment, and all packages into a bare root.
 try_packages() {
   wheel=$(ls "$made"/*.whl)
   PEERQ_TEST_WHEEL=$wheel /usr/bin/python3 -B tests/interfaces/python/test_install.py Wheel
@@ -235,9 +235,10 @@ run_in_bare_root() {
 }
 
 # readme_in_bare_root SUITE: the README's commands and the other tests of their tree, in a clone of the
-# commit, on a system with only git.
+# commit, on a system with only git, g++ 16 and CMake.
 readme_in_bare_root() {
   make_bare_root "$1" git
+  tests/release/platforms/bare_root.sh tools "$bare_root"
   in_git bundle create --quiet "$bare_root/peerq.bundle" HEAD
   tests/release/platforms/bare_root.sh run "$bare_root" git -c advice.detachedHead=false clone -q \
     /peerq.bundle /peerq

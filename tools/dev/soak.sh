@@ -136,7 +136,7 @@ count_tests() {
 # project, other platforms, and all tests with each sanitizer and all its checks.
 soak_matrix() {
   began=$(date +%s)
-  need examples clang celery clients package file_systems arm64 image image_test network
+  need examples clang celery clients package file_systems image image_test network
   with_mqtt
   command -v micromamba >/dev/null || { echo "run: the matrix needs micromamba on the path" >&2; exit 1; }
   unpack_postgresql

@@ -1,4 +1,4 @@
-// Part of each library of the archive that contains OpenSSL. These libraries are never unloaded.
+// Part of each file of the archive that contains OpenSSL. Its libraries are never unloaded.
 
 #include <openssl/crypto.h>
 

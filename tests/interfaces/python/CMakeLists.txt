@@ -66,7 +66,7 @@ peerq_python_test("kombu's fan-out exchanges and mailboxes" celery /usr/bin/pyth
 peerq_python_test("Celery's remote control" celery /usr/bin/python3 test_celery_control.py)
 peerq_python_test("no secret in any output" celery /usr/bin/python3 test_secrets.py)
 peerq_python_test("moving Celery from Redis" celery /usr/bin/python3 test_celery_manual.py)
-peerq_python_test("pip installs the self-contained wheel" packaging /usr/bin/python3 test_install.py Wheel)
+peerq_python_test("pip installs the wheel" packaging /usr/bin/python3 test_install.py Wheel)
 
 peerq_python_test("1,000 exits with open handles" matrix python3 test_processes.py Exit)
 peerq_python_test("200 kills of worker processes" matrix python3 test_work_command.py -k kills_of_children)

@@ -41,7 +41,7 @@ class Installation(Case):
 
 
 class Wheel(Installation):
-    def test_it_loads_only_its_own_libraries_and_those_of_every_system(self):
+    def test_it_runs_and_needs_no_more_than_it_promises(self):
         if given := os.environ.get("PEERQ_TEST_WHEEL"):
             wheel = Path(given).resolve()
         else:
@@ -50,16 +50,13 @@ class Wheel(Installation):
             (wheel,) = self.directory.glob("*.whl")
         libraries = self.install(wheel) / "libraries"
 
-        loaded = run(["ldd", libraries / "libpeerq_c.so.1"]).stdout
-        outside = {name.split(".so")[0] for name, path in re.findall(r"(\S+) => (\S+)", loaded)
-                   if Path(path).parent != libraries}
-        self.assertIn("libc", outside)
-        self.assertLessEqual(outside, set("libc libdl libgcc_s libm libpthread librt libstdc++ libz".split()))
         symbols = run(["objdump", "-T", *libraries.iterdir()]).stdout
         promised = int(re.search(r"-py3-none-manylinux_2_(\d+)_", wheel.name)[1])
         self.assertLessEqual(max(map(int, re.findall(r"GLIBC_2\.(\d+)", symbols))), promised)
 
         if given:
+            loaded = run(["ldd", libraries / "libpeerq_c.so.1"]).stdout
+            self.assertCountEqual(re.findall(r"(\S+)\.so\S* => ", loaded), ["libc", "libgcc_s", "libm"])
             (licences,) = libraries.parents[1].glob("peerq-*.dist-info/licenses/LICENSE")
             headings = re.findall(r"^======== ([\w-]+)", licences.read_text(errors="replace"), re.M)
             self.assertLessEqual({"peerq", "capnproto", "fmtlib", "libsodium", "lmdb",

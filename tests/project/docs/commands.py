@@ -10,9 +10,9 @@ import subprocess
 from pages import ROOT
 
 # Shell blocks may use these programs without further checks.
-SYSTEM_PROGRAMS = set("""apt apt-get c++ cat cc cd celery chmod chown cp ctest curl docker dpkg echo export
-    git grep gunzip gzip head install journalctl jq kill kubectl ls man micromamba mkdir mv openssl
-    printf rm sed seq python sleep source systemctl tail tar tee umask unset wait wc
+SYSTEM_PROGRAMS = set("""apt apt-get c++ cat cc cd celery chmod chown clang++-22 cp ctest curl dirname
+    docker dpkg echo export git grep gunzip gzip head install journalctl jq kill kubectl ls man micromamba
+    mkdir mv openssl printf rm sed seq python sleep source systemctl tail tar tee umask unset wait wc
     xargs zcat . for done fi""".split())
 PREFIXES = {"sudo", "time", "do", "if", "then", "else", "while", "until", "!"}
 # These code spans are versions, or strings of the disk and wire formats.

@@ -48,8 +48,6 @@ foreach(kind static shared)
 endforeach()
 peerq_packaging_test("the shared library shows only names of peerq" exported_names
   FIXTURES_REQUIRED installed_shared)
-peerq_packaging_test("the Debian packages have the library's files and dependencies" debian
-  FIXTURES_REQUIRED installed_shared)
 # Other combinations of the same steps are left to ./run soak --only matrix.
 peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal_shared
   FIXTURES_REQUIRED installed_shared)
@@ -57,6 +55,8 @@ peerq_packaging_test("pkg-config gives a program the static library" pkg_config_
   LABELS matrix FIXTURES_REQUIRED installed_static)
 peerq_packaging_test("pkg-config gives a program the shared library" pkg_config_shared
   FIXTURES_REQUIRED installed_shared)
+peerq_packaging_test("a program with spdlog and another major version of fmt links the static library" own_fmt
+  LABELS matrix FIXTURES_REQUIRED installed_static)
 peerq_packaging_test("add_subdirectory gives the same targets" add_subdirectory LABELS matrix)
 peerq_packaging_test("FetchContent builds the static library and the README's first program" fetch_static
   LABELS matrix FIXTURES_SETUP fetched_static)

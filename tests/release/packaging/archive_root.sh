@@ -1,10 +1,10 @@
 #!/bin/sh
-# Unpacks the archive in a minimal root that has only a compiler, CMake, make, pkg-config and tzdata, and uses
-# it as a new user would.
+# Unpacks the archive in a minimal root, and uses it as a new user would: the tool and the C library with only
+# Debian's libraries, and then the C++ libraries with g++ 16 and with Debian's clang 22.
 # Usage, as root: archive_root.sh ROOT ARCHIVE
 #   ROOT      a root (../platforms/bare_root.sh) without peerq; it is changed
 #   ARCHIVE   the peerq-VERSION-linux-ARCH.tar.gz of `./run package`
-# Needs iproute2, and micromamba, which gets other versions of fmt, OpenSSL and LMDB from conda-forge.
+# Needs iproute2, and micromamba, which gets the tools and other versions of fmt, OpenSSL and LMDB.
 set -eu
 limit_seconds=60
 programs=0
@@ -54,9 +54,29 @@ run_cluster() {
   for pid in $pid_b $pid_c; do wait $pid; done
 }
 
+run_without_new_runtime() {
+  if grep -qaF GLIBCXX_3.4.35 /usr/lib/*/libstdc++.so.6; then fail "this root has libstdc++ 16"; fi
+  peerq --dir tool.peerq queue create zoned --window '08:00-18:00 Europe/Berlin'
+  peerq --dir tool.peerq queue create orders
+  peerq --dir tool.peerq send orders hello
+  prints hello peerq --dir tool.peerq receive orders
+  # This configuration would leave peerq's OpenSSL without any algorithm.
+  printf 'openssl_conf = a\n[a]\nalg_section = b\n[b]\ndefault_properties = fips=yes\n' >fips.cnf
+  OPENSSL_CONF=$PWD/fips.cnf peerq cluster credentials another.pem 127.0.0.1
+  cc -std=c99 c/hello.c -o hello_c $(pkg-config --cflags --libs peerq-c)
+  prints 'received: hello' ./hello_c
+}
+
+# The options are those of docs/manual/start/installing.md.
+run_with_clang() {
+  gcc=$(dirname "$(c++ -print-libgcc-file-name)")
+  clang++-22 "--gcc-install-dir=$gcc" "-Wl,-rpath,$gcc" -std=c++20 hello.cpp -o hello_clang \
+    $(pkg-config --cflags --libs peerq)
+  prints 'received: hello' ./hello_clang
+  programs=$((programs + 1))
+}
+
 run_readme() {
-  tar -xzf peerq-*.tar.gz
-  use_prefix "$PWD/$(basename peerq-*.tar.gz .tar.gz)"
   for program in hello words instance; do compile $program peerq; done
   prints 'received: hello' ./hello
   prints '800 words' ./words
@@ -94,10 +114,16 @@ check_symbols() {
       fail "$file needs these libraries"
     fi
     if nm -Du "$file" | grep -vE '5peerq|@(GLIBC|GLIBCXX|CXXABI|GCC)_| (_ITM_.*|__gmon_start__)$' |
-      grep -vE ' w (__tsan_|Annotate)'; then
+      grep -vE ' w (__tsan_|Annotate|_ZGTt)'; then
       fail "$file would take these names from the program"
     fi
   done
+  if objdump -p "$prefix/lib/libpeerq_c.so" "$prefix/bin/peerq" | grep -E 'NEEDED +lib(stdc|peerq)'; then
+    fail "the tool or the C library needs these libraries"
+  fi
+  if objdump -p "$prefix"/lib/*.so "$prefix/bin/peerq" | grep -E 'R(UN)?PATH' | grep -v ' $ORIGIN$'; then
+    fail "the archive names these paths of the machine that built it"
+  fi
   nm -DP --defined-only "$prefix"/lib/*.so | grep ' ' >exported
   if grep -vE '5peerq|^(peerq_[a-z0-9_]*@+)?PEERQ_C_' exported ||
     grep -E '^_Z[A-Z]*(3fmt|2kj|5capnp|10prometheus)' exported; then
@@ -121,13 +147,6 @@ run_other_parts() {
   prints 'received: hello' ./http_program http.peerq
   compile testkit_program peerq-testkit
   prints 'received: hello' ./testkit_program testkit.peerq
-  cc -std=c99 c/hello.c -o hello_c $(pkg-config --cflags --libs peerq-c)
-  prints 'received: hello' ./hello_c
-  programs=$((programs + 1))
-  peerq --dir hello.peerq queue create zoned --window '08:00-18:00 Europe/Berlin'
-  # This configuration would leave peerq's OpenSSL without any algorithm.
-  printf 'openssl_conf = a\n[a]\nalg_section = b\n[b]\ndefault_properties = fips=yes\n' >fips.cnf
-  OPENSSL_CONF=$PWD/fips.cnf peerq cluster credentials another.pem 127.0.0.1
 }
 
 run_moved_with_cmake() {
@@ -144,10 +163,30 @@ run_moved_with_cmake() {
   prints 'received: hello' c/build/hello
 }
 
+apt_install() {
+  apt-get -qq update
+  apt-get -qq -y -o Dpkg::Use-Pty=0 install --no-install-recommends "$@" >/dev/null
+}
+
+if [ "${1:-}" = --bare ]; then
+  cd /archive
+  apt_install gcc libc6-dev make pkg-config tzdata
+  tar -xzf peerq-*.tar.gz
+  use_prefix "$PWD/$(basename peerq-*.tar.gz .tar.gz)"
+  run_without_new_runtime
+  # Debian 12 has clang 22 among its security updates.
+  sed -nE 's|^(deb [^ ]+[^/])/? bookworm |\1-security bookworm-security |p' /etc/apt/sources.list \
+    >/etc/apt/sources.list.d/security.list
+  apt_install clang-22
+  exit
+fi
+
 if [ "${1:-}" = --inside ]; then
   cd /archive
+  use_prefix "$PWD/$(basename peerq-*.tar.gz .tar.gz)"
   within_limit run_readme
   readme_seconds=$seconds
+  run_with_clang
   within_limit run_with_own_libraries
   check_symbols
   check_files
@@ -176,9 +215,8 @@ done
 awk -v "directory=$work/c" -f "$here/readme/extract.awk" "$here/../../../docs/manual/interfaces/c.md"
 # Without their dependencies, which would replace the root's C++ runtime.
 micromamba create -q -y -p "$work/other" --no-deps --override-channels -c conda-forge fmt openssl lmdb
-"$bare_root" run "$root" env DEBIAN_FRONTEND=noninteractive sh -ec 'apt-get -qq update
-  apt-get -qq -y -o Dpkg::Use-Pty=0 install --no-install-recommends g++ cmake make pkg-config tzdata' \
-  >/dev/null
+"$bare_root" run "$root" env DEBIAN_FRONTEND=noninteractive sh /archive/archive_root.sh --bare
+"$bare_root" tools "$root"
 # The cluster has fixed ports, so it gets a network of its own.
 PATH=$PATH:/usr/sbin:/sbin unshare --net sh -ec 'ip link set lo up && exec "$@"' - \
   "$bare_root" run "$root" sh /archive/archive_root.sh --inside

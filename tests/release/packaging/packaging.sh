@@ -13,6 +13,12 @@ mkdir -p "$scratch"
 quickly="-C $work/cache.cmake -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O0"
 if command -v ccache >/dev/null; then export CMAKE_CXX_COMPILER_LAUNCHER=ccache; fi
 
+# Debian's clang would take the system's libstdc++.
+clang_22() {
+  gcc=$(dirname "$(${CXX:-c++} -print-libgcc-file-name)")
+  echo "clang++-22 --gcc-install-dir=$gcc -Wl,-rpath,$gcc -Wno-unused-command-line-argument"
+}
+
 # Installs elsewhere first and moves the tree: nothing in it may know where it was installed.
 install_tree() {
   rm -rf "$work/prefix_$2" "$work/first_$2"
@@ -192,8 +198,7 @@ no_exceptions() {
 # Only the program is instrumented. The sanitizer must report its own races, and nothing else.
 thread_sanitizer() {
   pc_dir=$(dirname "$(find "$work/prefix_static" -name peerq.pc)")
-  clang=$(command -v clang++-16 || echo clang++)
-  "$clang" -std=c++20 -fsanitize=thread -o "$scratch/program" "$here/installed/sanitized_program.cpp" \
+  $(clang_22) -std=c++20 -fsanitize=thread -o "$scratch/program" "$here/installed/sanitized_program.cpp" \
     $(PKG_CONFIG_PATH=$pc_dir pkg-config --cflags --libs peerq)
   export TSAN_OPTIONS="halt_on_error=1:suppressions=$work/prefix_static/share/peerq/tsan.supp"
   # The sanitizer does not start where the kernel scatters addresses widely.
@@ -206,36 +211,31 @@ thread_sanitizer() {
   done
 }
 
-# Packages the shared library of install_shared, which has no tool. debian_root.sh tries all the packages.
-debian() {
-  rm -rf "$scratch"
-  cpack --config "$work/install_shared/build/CPackConfig.cmake" -B "$scratch"
-  dpkg-deb --field "$scratch"/libpeerq[0-9]*.deb Depends | tee "$scratch/depends"
-  for name in tzdata libsodium libssl; do grep -q $name "$scratch/depends"; done
-  grep -q PEERQ_BUNDLE_RAFT "$work/cache.cmake" || grep -q libraft "$scratch/depends"
-  dpkg-deb --field "$scratch"/libpeerq-dev_*.deb Depends | grep 'libpeerq[0-9.]* (= .*libboost'
-  dpkg-deb --field "$scratch"/libpeerq-dev_*.deb Depends | grep 'libpeerq-c1 (= '
-  dpkg-deb --field "$scratch"/libpeerq-c1_*.deb Depends | grep -v libpeerq | grep libsodium
-  for package in "$scratch"/*.deb; do dpkg-deb --extract "$package" "$scratch/unpacked"; done
-  test -s "$scratch/unpacked/usr/share/doc/libpeerq-dev/copyright"
-  # Together they have every file of an installation.
-  (cd "$work/prefix_shared" && find lib include | sort) >"$scratch/installed"
-  (cd "$scratch/unpacked/usr" && find lib include | sort) | diff "$scratch/installed" -
+# conda-forge has the newest fmt. Its dependencies are left out, because they would replace the C++ runtime.
+own_fmt() {
+  rm -rf "$scratch/build" "$scratch/libraries"
+  micromamba create -q -y -p "$scratch/libraries" --no-deps --override-channels -c conda-forge fmt spdlog
+  cmake -G Ninja -S "$here/own_fmt" -B "$scratch/build" \
+    "-DCMAKE_PREFIX_PATH=$scratch/libraries;$work/prefix_static"
+  cmake --build "$scratch/build"
+  run_program "$scratch/build/program"
+  grep '^refused: .*absent' "$scratch/output"
+  private=$(nm -C "$scratch/build/program" | sed -n 's/.* T peerq_fmt::v\([0-9]*\)::.*/\1/p' | sort -u)
+  test "$(sed -n 's/^fmt //p' "$scratch/output")" -ne "$private"
 }
 
 # clang builds the library in half the time. The programs that use the installation keep their compiler.
 case $step in
-  install_shared | minimal_shared) CXX=$(command -v clang++-16 || echo "${CXX:-c++}") && export CXX ;;
+  install_shared | minimal_shared) CXX=$(clang_22) && export CXX ;;
 esac
 
 case $step in
-  debian) debian ;;
   install_static) install_tree "$build_dir" static ;;
   install_shared)
     # By itself it is a project without tests: they are for the static library.
     cmake -G Ninja -S "$source_dir" -B "$scratch/alone" $quickly -DBUILD_SHARED_LIBS=ON \
       -DPEERQ_BUILD_EXAMPLES=OFF -DPEERQ_BUILD_BENCHMARKS=OFF -DPEERQ_BUILD_TOOLS=OFF
-    fetch -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON -DPEERQ_PACKAGES=ON
+    fetch -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON
     cmake --build "$scratch/build" -t core_program asio_program testkit_program tcp_program
     run_consumers
     install_tree "$scratch/build" shared
@@ -259,6 +259,7 @@ case $step in
   fetch_static) fetch $without_http_libraries ;;
   no_exceptions) no_exceptions ;;
   thread_sanitizer) thread_sanitizer ;;
+  own_fmt) own_fmt ;;
   readme) readme ;;
   *) echo "packaging.sh: unknown step $step" >&2; exit 2 ;;
 esac

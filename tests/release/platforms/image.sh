@@ -41,7 +41,7 @@ check_files() {
   for file in $(jq -r '.[0] | .Config, .Layers[]' "$scratch/layout/manifest.json"); do
     [ -s "$scratch/layout/$file" ] || fail "manifest.json names $file, which is missing"
   done
-  for name in glibc gcc- openssl lmdb raft capnproto libsodium xxhash fmtlib boost \
+  for name in glibc libstdc++ openssl lmdb raft capnproto libsodium xxhash fmtlib boost \
     utfcpp prometheus-cpp cli11 nlohmann /usr/share/common-licenses/LGPL-2.1; do
     for file in "$packages/peerq-licences.txt" "$root/usr/share/doc/peerq/licences.txt"; do
       grep -q "^======== $name" "$file" || fail "$file lacks the licence of $name"

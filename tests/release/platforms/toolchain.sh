@@ -1,4 +1,4 @@
-# What conan.sh, conda.sh and libcxx.sh share; sourced with their arguments SOURCE_DIR and WORK_DIR.
+# What conan.sh and conda.sh share; sourced with their arguments SOURCE_DIR and WORK_DIR.
 set -eu
 [ $# -ge 2 ] || { echo "usage: ${0##*/} SOURCE_DIR WORK_DIR" >&2; exit 2; }
 mkdir -p "$2"
@@ -14,7 +14,7 @@ conda_environment() {
   rm -rf "$work/env" "$work/build"
   micromamba create --yes --quiet --prefix "$work/env" --override-channels --channel conda-forge "$@"
   micromamba list --prefix "$work/env" |
-    awk '$1 ~ /^(gxx|clangxx|libcxx|cmake|libboost-headers|fmt|capnproto|lmdb)$/ { print $1, $2 }'
+    awk '$1 ~ /^(gxx|cmake|libboost-headers|fmt|capnproto|lmdb)$/ { print $1, $2 }'
 }
 
 in_environment() { micromamba run --prefix "$work/env" "$@"; }
