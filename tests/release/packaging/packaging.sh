@@ -214,7 +214,8 @@ thread_sanitizer() {
 # conda-forge has the newest fmt. Its dependencies are left out, because they would replace the C++ runtime.
 own_fmt() {
   rm -rf "$scratch/build" "$scratch/libraries"
-  micromamba create -q -y -p "$scratch/libraries" --no-deps --override-channels -c conda-forge fmt spdlog
+  micromamba create -q -y -p "$scratch/libraries" --no-deps --override-channels -c conda-forge \
+    'fmt>=12' 'spdlog>=1.17'
   cmake -G Ninja -S "$here/own_fmt" -B "$scratch/build" \
     "-DCMAKE_PREFIX_PATH=$scratch/libraries;$work/prefix_static"
   cmake --build "$scratch/build"
