@@ -34,10 +34,14 @@ bool SendSequencer::intercept_send(const RequestPointer& request) {
 }
 
 /// If older requests are still held in the send's buffer, the send must wait behind them, even if the next
-/// step is going to release them. So must a caller's settlement, whose job's result may be among them.
+/// step is going to release them. So must a caller's settlement, because the result of its job may be among
+/// them, or among the sends that may yet come back.
 bool SendSequencer::must_wait(const Request& request) {
   const ReorderBuffer& buffer = buffer_of(request);
-  if (!sends_messages(request)) return request.kind == Kind::settle && request.caller != 0 && !buffer.empty();
+  if (!sends_messages(request)) {
+    if ((request.kind != Kind::settle && request.kind != Kind::transact) || request.caller == 0) return false;
+    return !buffer.empty() || (&buffer == &own_ && (has_undecided_ || returns_awaited_ > 0));
+  }
   const bool may_overtake =
       returned_on_detour_ != 0 && &buffer == &own_ && request.origin.session == SessionId();
   return !buffer.empty() || is_closed(buffer) || may_overtake;

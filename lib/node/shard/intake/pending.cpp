@@ -98,7 +98,8 @@ void Pending::add_to_backlog(Key key, RequestPointer request, std::size_t bytes)
   Request& added = *request;
   added.backlog_queue = key.first;
   add(backlog.line, std::move(request), bytes);
-  if (!added.holds_caller) backlog.callers.add(added.caller, backlog.line);
+  // A send that blocks its thread precedes no other call, unless it was coalesced with asynchronous ones.
+  if (!added.holds_caller || added.calls > 1) backlog.callers.add(added.caller, backlog.line);
   backlog.sessions.add(added.origin.session.value, backlog.line);
 }
 

@@ -252,7 +252,9 @@ TEST_CASE("a new leader's sequencer holds sends until it is active, then release
 TEST_CASE("the sequencer keeps a delete behind the sends that it holds (S61)") {
   RoutedShards test;
   SendSequencer& sequencer = test.at_data.sequencer;
-  const std::vector<RequestPointer> calls{RoutedShards::send(), std::make_shared<SettleRequest>()};
+  std::vector<RequestPointer> calls{RoutedShards::send(), std::make_shared<SettleRequest>()};
+  SECTION("a settlement") {}
+  SECTION("a transaction that sends nothing") { calls[1] = std::make_shared<TransactRequest>(); }
   calls[1]->caller = 1;
   sequencer.pause();
   CHECK_FALSE(sequencer.intercept(calls[1]));

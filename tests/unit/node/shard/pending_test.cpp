@@ -96,6 +96,17 @@ bool passes_backlog(const RequestPointer& request, bool is_sender_blocked = fals
   return order.at(0) == request;
 }
 
+TEST_CASE("a delete follows asynchronous sends that were coalesced with a blocking one (S61)") {
+  Pending pending;
+  const auto sends = request_for<SendRequest>(1, 10);
+  sends->holds_caller = true;
+  sends->calls = 2;
+  const auto erase = request_for<SettleRequest>(2, 10);
+  pending.push_backlog(sends, 1);
+  pending.push(erase, 1);
+  CHECK(take_all_pending(pending) == PendingOrder{sends, erase});
+}
+
 TEST_CASE("a caller's delete follows its sends in a backlog, and its sends and receives pass them") {
   CHECK_FALSE(passes_backlog(request_for<SettleRequest>(2, 10)));
   CHECK_FALSE(passes_backlog(request_for<TransactRequest>(2, 10)));
