@@ -192,7 +192,7 @@ need() {
       conda:build | conda:test | conda:examples | conda:bench | conda:docs | conda:mqtt)
         from_conda="$from_conda $group"
         ;;
-      conda:clang | conda:package | conda:arm64 | conda:released)
+      conda:clang | conda:package | conda:released)
         echo "run: this command needs the system's compilers; leave the environment $conda_prefix" >&2
         exit 1
         ;;

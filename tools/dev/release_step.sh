@@ -106,7 +106,7 @@ matrix() {
 optimized_tests() {
   keep_test_files_in_memory
   unpack_prometheus
-  build release
+  build release all frozen_programs
   count_tests release -LE '^matrix$'
   report_tests
 }
