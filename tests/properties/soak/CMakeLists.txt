@@ -1,5 +1,22 @@
-# One program soak_<name> per source, started by ./run soak; programs.txt has the contract.
-peerq_programs(soak_ EXCLUDE_FROM_ALL LINK peerq_test_support rapidcheck)
+# One program soak_<name> per source or folder, started by ./run soak; programs.txt has the contract.
+#
+# A source <name>.cpp defines peerq::soak_<name>::run. These sources are compiled together, because most of
+# their time would go to the same headers.
+file(GLOB sources CONFIGURE_DEPENDS *.cpp)
+add_library(peerq_soak_sources STATIC EXCLUDE_FROM_ALL)
+peerq_add_program_units(peerq_soak_sources sources)
+peerq_target(peerq_soak_sources)
+target_link_libraries(peerq_soak_sources PUBLIC peerq_test_support)
+set(names "")
+foreach(source IN LISTS sources)
+  cmake_path(GET source STEM name)
+  list(APPEND names ${name})
+  configure_file(main.cpp.in ${name}_main.cpp @ONLY)
+  add_executable(soak_${name} EXCLUDE_FROM_ALL "${CMAKE_CURRENT_BINARY_DIR}/${name}_main.cpp")
+  peerq_target(soak_${name})
+  target_link_libraries(soak_${name} PRIVATE peerq_soak_sources)
+endforeach()
+peerq_programs(soak_ EXCLUDE_FROM_ALL LINK peerq_test_support WITHOUT ${names})
 
 # peerq_soak_script(<name> <arguments> <target>...): soak_<name> runs <name>.py, which drives the tool.
 function(peerq_soak_script name arguments)

@@ -7,7 +7,7 @@
 #include "harness/crash/corrupt.hpp"
 #include "harness/crash/soak_program.hpp"
 
-namespace {
+namespace peerq::soak_corrupt {
 
 int run(int count, char** arguments) {
   using namespace peerq::crash;
@@ -32,6 +32,4 @@ int run(int count, char** arguments) {
                         complete);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("corrupt", run, count, arguments); }
+}  // namespace peerq::soak_corrupt

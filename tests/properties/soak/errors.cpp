@@ -8,7 +8,7 @@
 #include "harness/crash/io_errors.hpp"
 #include "harness/crash/soak_program.hpp"
 
-namespace {
+namespace peerq::soak_errors {
 
 int run(int count, char** arguments) {
   using namespace peerq::crash;
@@ -39,6 +39,4 @@ int run(int count, char** arguments) {
   return program.finish(words, result.violations, complete);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("errors", run, count, arguments); }
+}  // namespace peerq::soak_errors

@@ -30,8 +30,7 @@
 #include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
-namespace peerq::hosts {
-
+namespace peerq::soak_hosts {
 namespace {
 
 using namespace std::chrono_literals;
@@ -433,6 +432,8 @@ std::string run_window_trials(crash::SoakProgram& program, const std::string& fo
                      kills.ledger().redelivered.load(), kills.ledger().acknowledged_deletes.load(), parked);
 }
 
+}  // namespace
+
 int run(int count, char** arguments) {
   crash::SoakProgram program("hosts",
                              "Kills the host of a shared data directory, and consumers with wide windows.");
@@ -472,10 +473,4 @@ int run(int count, char** arguments) {
                         violations, trial.kills() == cycles && trial.messages() > 0);
 }
 
-}  // namespace
-
-}  // namespace peerq::hosts
-
-int main(int count, char** arguments) {
-  return peerq::crash::run_soak("hosts", peerq::hosts::run, count, arguments);
-}
+}  // namespace peerq::soak_hosts

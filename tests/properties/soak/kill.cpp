@@ -8,7 +8,7 @@
 #include "harness/crash/kill_shrink.hpp"
 #include "harness/crash/soak_program.hpp"
 
-namespace {
+namespace peerq::soak_kill {
 
 int run(int count, char** arguments) {
   using namespace peerq::crash;
@@ -35,6 +35,4 @@ int run(int count, char** arguments) {
   return program.finish(words, result.violations + shrinking.violations, result.cycles == options.cycles);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("kill", run, count, arguments); }
+}  // namespace peerq::soak_kill

@@ -14,6 +14,7 @@
 #include "harness/model/topic_model.hpp"
 #include "support/random.hpp"
 
+namespace peerq::soak_model {
 namespace {
 
 using namespace peerq::model;
@@ -90,6 +91,8 @@ class ModelSoak {
   LogResult done_;
 };
 
+}  // namespace
+
 int run(int count, char** arguments) {
   peerq::crash::SoakProgram program("model", "Runs random logs on the engine and on the reference model.");
   std::uint64_t steps = 1'000'000;
@@ -106,6 +109,4 @@ int run(int count, char** arguments) {
                         done.steps >= steps);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("model", run, count, arguments); }
+}  // namespace peerq::soak_model

@@ -5,7 +5,7 @@
 #include "harness/crash/soak_program.hpp"
 #include "harness/sim/simulated_life.hpp"
 
-namespace {
+namespace peerq::soak_node {
 
 int run(int count, char** arguments) {
   using namespace peerq;
@@ -47,6 +47,4 @@ int run(int count, char** arguments) {
   return program.finish(words, violations, idle == 0);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("node", run, count, arguments); }
+}  // namespace peerq::soak_node

@@ -9,7 +9,7 @@
 #include "harness/crash/power.hpp"
 #include "harness/crash/soak_program.hpp"
 
-namespace {
+namespace peerq::soak_power {
 
 int run(int count, char** arguments) {
   using namespace peerq::crash;
@@ -36,6 +36,4 @@ int run(int count, char** arguments) {
   return program.finish(fmt::format("images {}", result.images), result.violations, complete);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("power", run, count, arguments); }
+}  // namespace peerq::soak_power

@@ -20,9 +20,8 @@
 #include "support/random.hpp"
 #include "support/temporary_directory.hpp"
 
+namespace peerq::soak_rights {
 namespace {
-
-using namespace peerq;
 
 constexpr std::array<const char*, 4> queue_names = {"orders", "orders.eu", "orders.us", "bills"};
 constexpr std::array<const char*, 5> patterns = {"*", "orders*", "orders.*", "orders.eu", "bills"};
@@ -226,6 +225,8 @@ class RightsSoak {
   std::uint64_t refused_ = 0;
 };
 
+}  // namespace
+
 int run(int count, char** arguments) {
   crash::SoakProgram program("rights", "Compares what users may do with what they were granted.");
   std::uint64_t steps = 10'000;
@@ -243,6 +244,4 @@ int run(int count, char** arguments) {
                         soak.violation().empty() ? 0 : 1, soak.refused() > 0);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("rights", run, count, arguments); }
+}  // namespace peerq::soak_rights

@@ -7,7 +7,7 @@
 #include "harness/shm/hostile_peers.hpp"
 #include "harness/shm/killed_peers.hpp"
 
-namespace {
+namespace peerq::soak_shm {
 
 int run(int count, char** arguments) {
   using namespace peerq;
@@ -34,6 +34,4 @@ int run(int count, char** arguments) {
   return program.finish(words, violations, complete);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("shm", run, count, arguments); }
+}  // namespace peerq::soak_shm

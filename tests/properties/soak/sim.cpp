@@ -29,9 +29,9 @@
 #include "harness/sim/spread/spread_life.hpp"
 #include "harness/sim/topics/topic_life.hpp"
 
+namespace peerq::soak_sim {
 namespace {
 
-using namespace peerq;
 using test::RunKind;
 
 /// So many lives meet everything that can be met.
@@ -184,6 +184,8 @@ bool passes_drill(const Wanted& wanted, const crash::SoakProgram& program) {
   return false;
 }
 
+}  // namespace
+
 int run(int count, char** arguments) {
   crash::SoakProgram program("sim", "Runs simulated lives of clusters and checks what they promise.");
   std::uint64_t seeds = 100;
@@ -242,6 +244,4 @@ int run(int count, char** arguments) {
   return program.finish(words, sum.violations + failed_drills, has_worked && is_complete);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("sim", run, count, arguments); }
+}  // namespace peerq::soak_sim

@@ -8,7 +8,7 @@
 
 #include "harness/crash/soak_program.hpp"
 
-namespace {
+namespace peerq::soak_transfer {
 
 int run(int count, char** arguments) {
   using namespace peerq::crash;
@@ -29,6 +29,4 @@ int run(int count, char** arguments) {
   return program.finish(words, result.violations, result.cuts == options.cuts);
 }
 
-}  // namespace
-
-int main(int count, char** arguments) { return peerq::crash::run_soak("transfer", run, count, arguments); }
+}  // namespace peerq::soak_transfer
