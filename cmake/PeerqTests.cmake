@@ -65,6 +65,21 @@ function(peerq_quick_tests)
   endforeach()
 endfunction()
 
+# peerq_add_test_units(<target> <list>): adds the sources in units, and keeps some kinds apart. The engine's
+# tests import its namespace into peerq::test, which makes some public names ambiguous. With the models or the
+# tests of Asio, a unit of the usual size would need too much memory.
+function(peerq_add_test_units target list)
+  set(others ${${list}})
+  foreach(path unit/engine harness/model integration/api/asio)
+    cmake_path(GET path FILENAME kind)
+    set(${kind} ${others})
+    list(FILTER ${kind} INCLUDE REGEX "/tests/${path}")
+    list(FILTER others EXCLUDE REGEX "/tests/${path}")
+    peerq_add_program_units(${target} ${kind})
+  endforeach()
+  peerq_add_program_units(${target} others)
+endfunction()
+
 # peerq_test_support: what every test program links: tests/support and tests/harness, the libraries, and the
 # private headers. A test may include "support/<x>.hpp", "wire/<x>.hpp" (of lib/), "transports/<m>/<x>.hpp"
 # and everything public. peerq_quick_support is the part of it that the quick set needs.
@@ -81,7 +96,7 @@ function(peerq_test_support)
   peerq_take_quick(quick sources)
 
   add_library(peerq_quick_support STATIC "${paths}")
-  peerq_add_program_units(peerq_quick_support quick)
+  peerq_add_test_units(peerq_quick_support quick)
   peerq_target(peerq_quick_support)
   target_include_directories(peerq_quick_support PUBLIC
     "${PEERQ_PRIVATE_ROOT}" "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
@@ -117,13 +132,7 @@ endfunction()
 
 # peerq_add_test_sources(<target> <list> <library>...): compiles a suite's sources into the target.
 function(peerq_add_test_sources target list)
-  # The engine's tests import its namespace into peerq::test, which makes some public names ambiguous.
-  set(engine ${${list}})
-  set(others ${${list}})
-  list(FILTER engine INCLUDE REGEX "/tests/unit/engine/")
-  list(FILTER others EXCLUDE REGEX "/tests/unit/engine/")
-  peerq_add_program_units(${target} engine)
-  peerq_add_program_units(${target} others)
+  peerq_add_test_units(${target} ${list})
   peerq_target(${target})
   target_link_libraries(${target} PRIVATE ${ARGN} peerq_test_main)
 endfunction()
