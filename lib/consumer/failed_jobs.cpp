@@ -206,7 +206,7 @@ void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
     rest->job.reason.clear();
     nack_counted_jobs(std::move(rest));
   };
-  queue.nack_async(deliveries, options, std::move(nacked), RunOn::any_thread);
+  nack_quietly(queue, deliveries, options, std::move(nacked));
 }
 
 /// A nack would restart the count of expired leases, so each lease is shortened to the backoff instead. Only

@@ -374,6 +374,13 @@ void detail::note_missing(const Delivery& delivery) {
 
 bool detail::was_cancelled(const Delivery& delivery) { return Access::state(delivery)->is_cancelled.load(); }
 
+void detail::nack_quietly(const Queue& queue, std::span<const Delivery> deliveries,
+                          const NackOptions& options, OnSettled<Results<Returned>> answer) {
+  const Leases leases{queue, deliveries};
+  submit_settle(*leases.queue, lease_request(leases, nack_action(options)), std::move(answer),
+                RunOn::any_thread);
+}
+
 void detail::reject_for_bridge(const Delivery& delivery, std::string_view reason, OnSettled<Deleted> answer) {
   auto request = lease_request(delivery, {engine::Verb::reject, OwnSettlement::reject, -1, reason});
   submit_settle(*Access::state(delivery)->queue, std::move(request), std::move(answer), RunOn::any_thread);

@@ -9,6 +9,10 @@
 
 namespace peerq::detail {
 
+/// Like `Queue::nack_async` with `RunOn::any_thread`, but logs no last attempt.
+void nack_quietly(const Queue& queue, std::span<const Delivery> deliveries, const NackOptions& options,
+                  UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer);
+
 /// Like `Queue::release_async` with `RunOn::any_thread`. Unless `delays` is empty, it has a valid delay for
 /// each delivery.
 void release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
