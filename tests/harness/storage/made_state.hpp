@@ -22,6 +22,7 @@ struct MadeStateOptions {
 class MadeState final : public port::StateStream {
  public:
   explicit MadeState(const MadeStateOptions& options) : options_(options) {
+    header_.format = storage::ChunkHeader::format_for(storage::new_directory_format);
     header_.shard = data_shard;
     header_.applied = options.applied;
   }

@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "api/node_state.hpp"
 #include "node/shard/intake/queue_loads.hpp"
 #include "peerq/testkit/node.hpp"
 
@@ -46,21 +47,34 @@ struct FloodedNode {
   }
   ~FloodedNode() { CHECK(node.close()); }
 
+  void note_answer(std::size_t number, const Result<Sent>& sent) {
+    if (!sent) return errors.push_back(sent.error().code);
+    stored.push_back(number);
+    ids.push_back(sent->id);
+    bytes_by_commit[simulation.observer()->counter("log.commits")] += body_bytes;
+  }
   void flood(std::size_t sends, Milliseconds timeout = 1min) {
-    const std::string body(body_bytes, 'x');
     for (std::size_t i = 0; i < sends; ++i) {
-      const auto answer = [this, number = started++](const Result<Sent>& sent) {
-        if (!sent) return errors.push_back(sent.error().code);
-        stored.push_back(number);
-        ids.push_back(sent->id);
-        bytes_by_commit[simulation.observer()->counter("log.commits")] += body_bytes;
-      };
+      const auto answer = [this, number = started++](const Result<Sent>& sent) { note_answer(number, sent); };
       flooded.send_async(body, {.timeout = timeout}, answer, RunOn::any_thread);
     }
   }
-  /// The simulation is not running meanwhile.
+  /// Submits the sends as a server does for one of its clients.
   void flood_as_another_caller(std::size_t sends) {
-    std::thread([&] { flood(sends); }).join();
+    const detail::QueueHandle& queue = *detail::Access::handle(flooded);
+    for (std::size_t i = 0; i < sends; ++i) {
+      auto send = std::make_shared<SendRequest>();
+      detail::address(*send, queue);
+      send->caller = 1;
+      send->items.push_back({.payload = as_bytes(body), .counted_bytes = body_bytes});
+      send->payload_bytes = body_bytes;
+      send->inline_done = true;
+      send->on_done = [this, number = started++](Request& ended) {
+        if (ended.error != errc::ok) return note_answer(number, ended.error);
+        note_answer(number, Sent{.id = ended.reply.items[0].id});
+      };
+      queue.node->core().submit(std::move(send));
+    }
   }
   /// Sends, receives and deletes on the light queue until `end`. Blocking calls would return only after a
   /// simulated checkpoint.
@@ -83,6 +97,7 @@ struct FloodedNode {
     REQUIRE(simulation.scheduler().run_until(has_ended, now() + 1min));
   }
 
+  const std::string body = std::string(body_bytes, 'x');
   std::size_t started = 0;
   /// The flood's results, in the order of their completions.
   std::vector<std::size_t> stored;
@@ -141,7 +156,7 @@ TEST_CASE("a delete is durable only after its caller's earlier sends to a floode
   FloodedNode test;
   const Delivery delivery = test.light.receive().value().at(0);
   if (is_same_caller) {
-    test.flood(100);
+    std::thread([&] { test.flood(100); }).join();  // the simulation is not running meanwhile
   } else {
     test.flood_as_another_caller(100);
   }
