@@ -145,7 +145,7 @@ class CommandChecker:
             others = text_of("run", "benchmarks/main.cpp", "tools/demo/main.cpp",
                              "tests/properties/soak/**/*.cpp",
                              "lib/bindings/python/peerq/__main__.py")
-            known |= {*LONG_OPTION.findall(others), "--prefix"}  # of cmake --install
+            known |= {*LONG_OPTION.findall(others), "--prefix", "--gcc-install-dir"}  # of cmake and clang
         for option in LONG_OPTION.findall(span):
             require(option in known, f"no command has the option {option}")
 
