@@ -1,10 +1,10 @@
 # Helpers for tests/, benchmarks/, examples/ and tools/.
 
-# The share of a core that a test needs, in thirds (tools/dev/tests.sh). Under a sanitizer, the tests outside
+# The share of a core that a test needs, in quarters (tools/dev/tests.sh). Under a sanitizer, the tests outside
 # the sample hardly wait.
-set(peerq_test_thirds 2)
+set(peerq_test_quarters 2)
 if(PEERQ_SANITIZE AND NOT PEERQ_TEST_SAMPLE)
-  set(peerq_test_thirds 3)
+  set(peerq_test_quarters 4)
 endif()
 
 # Catch2 lists the test cases by running the program, which a cross build leaves to ctest.
@@ -227,20 +227,20 @@ function(peerq_test_suite folder)
       string(APPEND others "~[no_descriptors]")
     endif()
     # The tag [.long] hides a case from the other selections.
-    peerq_discover(${name} "" "[long]" PROPERTIES LABELS matrix TIMEOUT 1800 PROCESSORS ${peerq_test_thirds})
+    peerq_discover(${name} "" "[long]" PROPERTIES LABELS matrix TIMEOUT 1800 PROCESSORS ${peerq_test_quarters})
     # Containers seldom have loop devices, so only ./run test --all runs these.
     peerq_discover(${name} "" "[loop_device]"
-      PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds})
+      PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_quarters})
   endif()
   if(PEERQ_SANITIZE)
     if(NOT PEERQ_TEST_SAMPLE)
       peerq_discover(${name} "" "${others}[heavy]"
-        PROPERTIES LABELS matrix TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds})
+        PROPERTIES LABELS matrix TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_quarters})
     endif()
     string(APPEND others "~[heavy]")
   endif()
   peerq_discover(${name} "" "${others}" ${seeds_args}
-    PROPERTIES LABELS ${name} TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds} ${seeds_environment})
+    PROPERTIES LABELS ${name} TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_quarters} ${seeds_environment})
   foreach(way IN LISTS arg_WAYS)
     peerq_discover_way(${name} ${way} ${arg_TIMEOUT} "${arg_USUAL_WAYS}" "${arg_OTHER_WAYS}")
   endforeach()
@@ -274,15 +274,15 @@ function(peerq_discover_way name way timeout usual_ways other_ways)
       continue()
     endif()
     # API tests mostly wait: for leases, timers and the disk.
-    set(thirds ${peerq_test_thirds})
+    set(quarters ${peerq_test_quarters})
     if(kind STREQUAL "api" AND NOT PEERQ_SANITIZE)
-      set(thirds 1)
+      set(quarters 1)
     endif()
     set(spec "[${tag}]~[not_${way}]")
     if(PEERQ_TEST_SAMPLE)
       string(APPEND spec "~[heavy]")
     endif()
-    set(properties PROPERTIES TIMEOUT ${timeout} PROCESSORS ${thirds} ENVIRONMENT "PEERQ_TEST_WAY=${way}")
+    set(properties PROPERTIES TIMEOUT ${timeout} PROCESSORS ${quarters} ENVIRONMENT "PEERQ_TEST_WAY=${way}")
     if(NOT way IN_LIST usual_ways AND NOT "${kind}:${way}" IN_LIST usual_ways)
       peerq_discover(${name} "${kind} ${way}: " "${spec}~[every_way]" ${properties} LABELS ${label})
       string(APPEND spec "[every_way]")

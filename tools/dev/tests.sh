@@ -15,11 +15,11 @@ join_trees() {
   for preset in "$@"; do echo "subdirs(\"$(tree_of "$preset")\")"; done >"$directory/CTestTestfile.cmake"
 }
 
-# run_ctest DIRECTORY ARGUMENTS...: a test's PROCESSORS count thirds of a core. Most tests wait much of
-# the time and count 2, so three of them run on two cores.
+# run_ctest DIRECTORY ARGUMENTS...: a test's PROCESSORS count quarters of a core. Most tests wait much of
+# the time and count 2, so four of them run on two cores.
 run_ctest() {
   tested=$1
-  $with_rights ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((3 * jobs)) || return 1
+  $with_rights ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((4 * jobs)) || return 1
 }
 
 # Runs a command as the same user, but allowed to mount and to make networks, which only it can see.

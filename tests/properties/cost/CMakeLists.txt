@@ -24,7 +24,7 @@ endif()
 
 function(peerq_cost_test name script program)
   add_test(NAME "${prefix} ${name}" COMMAND "${programs}/${script}" $<TARGET_FILE:${program}> ${ARGN})
-  set_tests_properties("${prefix} ${name}" PROPERTIES LABELS "${labels}" TIMEOUT 600 PROCESSORS 3)
+  set_tests_properties("${prefix} ${name}" PROPERTIES LABELS "${labels}" TIMEOUT 600 PROCESSORS 4)
 endfunction()
 
 # peerq_count_test(<name> <instructions in release> <instructions in dev> <allocations> <argument>...)

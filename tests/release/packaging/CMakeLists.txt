@@ -12,12 +12,12 @@ foreach(id LMDB RAFT)
 endforeach()
 file(CONFIGURE OUTPUT "${PROJECT_BINARY_DIR}/packaging/cache.cmake" CONTENT "${cache}")
 
-# In thirds of a core (tools/dev/tests.sh): what builds the library counts twice.
+# In quarters of a core (tools/dev/tests.sh): what builds the library counts twice.
 set(script "${CMAKE_CURRENT_SOURCE_DIR}/packaging.sh")
 function(peerq_packaging_test name step)
-  set(thirds 2)
+  set(quarters 3)
   if(step MATCHES "^(install_shared|fetch_static)$")
-    set(thirds 4)
+    set(quarters 6)
   endif()
   add_test(NAME "packaging: ${name}"
     COMMAND "${script}" "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}" ${step})
@@ -27,7 +27,7 @@ function(peerq_packaging_test name step)
     set(label matrix)
   endif()
   set_tests_properties("packaging: ${name}" PROPERTIES
-    LABELS ${label} TIMEOUT 1200 PROCESSORS ${thirds}
+    LABELS ${label} TIMEOUT 1200 PROCESSORS ${quarters}
     ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER};CCACHE_NOHASHDIR=1" ${ARGN})
 endfunction()
 
