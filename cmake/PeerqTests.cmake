@@ -1,7 +1,7 @@
 # Helpers for tests/, benchmarks/, examples/ and tools/.
 
-# The share of a core that a test needs, in quarters (tools/dev/tests.sh). Under a sanitizer, the tests outside
-# the sample hardly wait.
+# The share of a core that a test needs, in quarters (tools/dev/tests.sh). Under a sanitizer, the tests
+# outside the sample hardly wait.
 set(peerq_test_quarters 2)
 if(PEERQ_SANITIZE AND NOT PEERQ_TEST_SAMPLE)
   set(peerq_test_quarters 4)
@@ -227,7 +227,8 @@ function(peerq_test_suite folder)
       string(APPEND others "~[no_descriptors]")
     endif()
     # The tag [.long] hides a case from the other selections.
-    peerq_discover(${name} "" "[long]" PROPERTIES LABELS matrix TIMEOUT 1800 PROCESSORS ${peerq_test_quarters})
+    peerq_discover(${name} "" "[long]"
+      PROPERTIES LABELS matrix TIMEOUT 1800 PROCESSORS ${peerq_test_quarters})
     # Containers seldom have loop devices, so only ./run test --all runs these.
     peerq_discover(${name} "" "[loop_device]"
       PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_quarters})

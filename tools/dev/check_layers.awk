@@ -110,6 +110,7 @@ function http_may_include(name) {
 }
 
 function foreign_include(name) {
+  if (name ~ /^peerq /) return # no header, but a message of platform.hpp
   if (layer_of(FILENAME) <= 2) {
     if (name ~ /[.\/]/) finding("layers 0 to 2 use the standard library only, not <" name ">")
     if (layer_of(FILENAME) == 1 && name ~ impure) finding("the engine is a pure function: no <" name ">")
