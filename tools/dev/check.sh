@@ -47,11 +47,10 @@ xargs "$python" tools/dev/check_steps.py <"$work/sources" >>"$findings" ||
 
 need build test bench examples mqtt clang
 # The lint tree gives clang-tidy its translation units and the generated headers.
-progress headers
-headers=peerq_headers_public
-if [ -n "$since" ] && git -c safe.directory="$root" diff --quiet "$since" -- include 2>/dev/null &&
-  [ -z "$(git -c safe.directory="$root" ls-files -o --exclude-standard include)" ]; then
-  headers=
+headers=
+if [ -z "$since" ]; then
+  progress headers
+  headers=peerq_headers_public
 fi
 if (build lint peerq_wire_generated $headers); then
   progress lint

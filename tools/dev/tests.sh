@@ -114,7 +114,7 @@ test_filtered() {
 
 test_everything() {
   keep_test_files_in_memory
-  build dev all frozen_programs
+  build dev all frozen_programs peerq_headers_public
   for sanitizer in $sanitizers; do build "$sanitizer"; done
   join_trees "$builds/test" dev $sanitizers
   test_directory "$builds/test" -LE '^matrix$'

@@ -1,5 +1,5 @@
 # Every header compiles alone, included twice: one translation unit per header, not part of `all`. ./run check
-# builds the installed headers except the engine's, ./run soak --only separate all of them.
+# and ./run test --all build the installed headers except the engine's, ./run soak --only separate all of them.
 
 # peerq_header_target(<target> <root> [<arguments of list(FILTER)>]): an object library out of the headers
 # below root.
@@ -69,6 +69,7 @@ file(GLOB other_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/lib/adapters/*/
   "${PROJECT_SOURCE_DIR}/tests/properties/fuzz/*.cpp" "${PROJECT_SOURCE_DIR}/tests/release/platforms/*/*.cpp"
   "${PROJECT_SOURCE_DIR}/tests/interfaces/python/*.cpp" "${PROJECT_SOURCE_DIR}/tests/interfaces/ways/*.cpp"
   "${PROJECT_SOURCE_DIR}/tests/interfaces/ways/*.c")
+list(FILTER other_sources EXCLUDE REGEX /own_fmt/) # Debian's spdlog cannot be installed beside Catch2 3
 add_library(peerq_other_sources OBJECT EXCLUDE_FROM_ALL ${other_sources})
 peerq_target(peerq_other_sources)
 target_link_libraries(peerq_other_sources PRIVATE peerq_test_support)
