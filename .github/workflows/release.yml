@@ -32,7 +32,7 @@ jobs:
             exit 1
           fi
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/install_tools cmake
+      - run: .ci/install_tools gcc cmake
       - run: ./run package build/assets
       - uses: actions/upload-artifact@v6
         with:

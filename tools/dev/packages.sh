@@ -1,8 +1,8 @@
 # What ./run needs from the system, by group (packages.txt); sourced by run. `need GROUP...` installs what is
-# missing on Debian and its derivatives, and lists it elsewhere. It is quick when nothing is missing.
+# missing on Debian, and lists it elsewhere. It is quick when nothing is missing.
 #
 # Libraries are also found below the prefixes in CMAKE_PREFIX_PATH. In a conda environment, ./run builds in
-# build/conda, and ./run test --full needs the system's util-linux and iproute2.
+# build/conda, and ./run test --full needs the system's util-linux, iproute2 and Celery.
 #
 # For some tests, benchmarks and the example mqtt, ./run unpacks Prometheus, PostgreSQL, mosquitto, Redis,
 # RabbitMQ and NATS below build/, without root. Remove build/servers to get newer ones.

@@ -107,7 +107,7 @@ test_filtered() {
   ! selects "$builds/test" -L celery "$@" || need celery
   ! selects "$builds/test" -L clients "$@" || { need celery clients; unpack_prometheus; }
   ! selects "$builds/test" -L postgresql "$@" || unpack_postgresql
-  ! selects "$builds/test" -L frozen "$@" || build dev frozen_programs
+  ! selects "$builds/test" -L frozen "$@" || { need celery clients; build dev frozen_programs; }
   ! selects "$builds/test" -L cost "$@" || build release peerq_cost
   test_directory "$builds/test" "$@"
 }

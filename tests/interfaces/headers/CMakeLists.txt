@@ -1,5 +1,6 @@
 # Every header compiles alone, included twice: one translation unit per header, not part of `all`. ./run check
-# and ./run test --all build the installed headers except the engine's, ./run soak --only separate all of them.
+# and ./run test --all build the installed headers except the engine's, and ./run soak --only separate
+# builds all of them.
 
 # peerq_header_target(<target> <root> [<arguments of list(FILTER)>]): an object library out of the headers
 # below root.
