@@ -16,13 +16,15 @@ struct MadeStateOptions {
   std::size_t chunk_bytes = 100'000;
   /// Distinguishes this snapshot from others.
   LogIndex applied{100};
+  /// The directory format of the store that it comes from.
+  std::uint32_t format = storage::new_directory_format;
 };
 
 /// **Thread** one at a time.
 class MadeState final : public port::StateStream {
  public:
   explicit MadeState(const MadeStateOptions& options) : options_(options) {
-    header_.format = storage::ChunkHeader::format_for(storage::new_directory_format);
+    header_.format = storage::ChunkHeader::format_for(options.format);
     header_.shard = data_shard;
     header_.applied = options.applied;
   }

@@ -15,7 +15,11 @@ using testkit::Simulation;
 namespace {
 
 Chunks made(std::uint64_t applied) {
-  test::MadeState state({.messages = 40, .chunk_bytes = 9'000, .applied = LogIndex(applied)});
+  // A simulated disk has no FORMAT file, so its store is back in the lowest format after a boot.
+  test::MadeState state({.messages = 40,
+                         .chunk_bytes = 9'000,
+                         .applied = LogIndex(applied),
+                         .format = storage::directory_format});
   return test::rest_of(state);
 }
 
