@@ -508,7 +508,7 @@ test_tests() {
   # Only --all, or a filter that selects them, runs the tests with outside clients and needs their packages.
   echo 'need() { echo "needs $*"; }' >>tools/dev/packages.sh
   program ctest 'case "$*" in
-      *"-L clients -R model -N" | *"-L loop_device"* | *"-L cost -R model -N") echo "Total Tests: 0" ;;
+      *"-L "*" -R model -N" | *"-L loop_device"* | *"-L frozen"*) echo "Total Tests: 0" ;;
       *" -N") echo "Total Tests: 1" ;;
       *) echo "runs $*" ;;
     esac'
