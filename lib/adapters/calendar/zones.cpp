@@ -41,7 +41,7 @@ using std::chrono::local_info;
 using std::chrono::tzdb;
 
 /// Guards every use of the database. libstdc++ locks a zone during a look-up, and a child process may open a
-/// node of its own, so no look-up may be under way at a fork.
+/// node of its own, so no look-up may be in progress at a fork.
 std::mutex& database_mutex() {
   static std::mutex mutex;
   [[maybe_unused]] static const int registered =
