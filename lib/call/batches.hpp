@@ -79,8 +79,7 @@ class SubmitBatch : public ThreadBatch<DeferredStart> {
  public:
   /// Returns whether the open batch already has a `start` function for this target.
   static bool has(const void* target) noexcept {
-    const std::vector<DeferredStart>& all = *innermost();
-    return std::ranges::find(all, target, &DeferredStart::target) != all.end();
+    return std::ranges::contains(*innermost(), target, &DeferredStart::target);
   }
   /// Runs `start` when the calling thread's batch ends. A batch must be open. If the batch already has a
   /// function for this target, `start` is ignored.

@@ -27,8 +27,7 @@ inline std::uint64_t next_arrival() noexcept {
 inline bool sends_messages(const Request& request) {
   const auto* transact = request.as<TransactRequest>();
   if (transact == nullptr) return request.kind == Kind::send;
-  return std::any_of(transact->parts.begin(), transact->parts.end(),
-                     [](const auto& part) { return !part.sends.items.empty(); });
+  return std::ranges::any_of(transact->parts, [](const auto& part) { return !part.sends.items.empty(); });
 }
 
 /// Returns the number of bytes that a waiting request counts towards `max_waiting_bytes`.

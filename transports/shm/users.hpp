@@ -17,7 +17,7 @@ struct Users {
   std::vector<std::uint32_t> others;
 
   bool allow(const PeerCredentials& peer) const noexcept {
-    return peer.uid == own || std::find(others.begin(), others.end(), peer.uid) != others.end();
+    return peer.uid == own || std::ranges::contains(others, peer.uid);
   }
   /// A process of the same user is trusted, because it could harm this one anyway.
   bool trust(const PeerCredentials& peer) const noexcept { return peer.uid == own; }

@@ -166,9 +166,7 @@ class MembershipPlanner {
     });
   }
 
-  bool is_leaving(PeerId peer) const {
-    return std::find(leaving_.begin(), leaving_.end(), peer) != leaving_.end();
-  }
+  bool is_leaving(PeerId peer) const { return std::ranges::contains(leaving_, peer); }
 
   bool reaches_majority_of(const std::vector<Server>& servers, PeerId without = {}) const {
     const auto reachable = std::count_if(servers.begin(), servers.end(), [&](const Server& server) {

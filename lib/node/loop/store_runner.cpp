@@ -107,7 +107,7 @@ void StoreRunner::submit_all(std::span<RequestPointer> requests) {
   for (RequestPointer& request : requests) {
     Strand* const strand = &strand_of(*request);
     strand->mailbox().push(std::move(request));
-    if (std::ranges::find(strands, strand) == strands.end()) strands.push_back(strand);
+    if (!std::ranges::contains(strands, strand)) strands.push_back(strand);
   }
   parts_->poke_from_network(strands);
 }

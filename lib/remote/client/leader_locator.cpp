@@ -60,7 +60,7 @@ std::string LeaderLocator::choose_address(const std::string& advertised,
   const auto is_untried = [&](const std::string& one) {
     return one != current && !failed_addresses_.contains(one);
   };
-  if (std::ranges::find(addresses, advertised) == addresses.end()) {
+  if (!std::ranges::contains(addresses, advertised)) {
     const auto next = std::ranges::find_if(addresses, is_untried);
     if (next != addresses.end()) return *next;
   }

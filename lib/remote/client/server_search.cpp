@@ -111,8 +111,7 @@ SteadyTime ServerSearch::next_ping(const Probe& probe) const noexcept {
 }
 
 ServerSearch::Probe* ServerSearch::probe_of(std::uint64_t link) noexcept {
-  const auto found = std::find_if(probes_.begin(), probes_.end(),
-                                  [link](const Probe& probe) { return probe.candidate.id == link; });
+  const auto found = std::ranges::find(probes_, link, [](const Probe& probe) { return probe.candidate.id; });
   return found == probes_.end() ? nullptr : &*found;
 }
 

@@ -606,7 +606,7 @@ Result<LogIndex> JournalLog::read_some(ShardId shard, LogIndex first, LogIndex l
   // The frame may have been freed and overwritten meanwhile. Then the record is elsewhere, or gone.
   lock.lock();
   const auto& now = journal_.index.records(shard);
-  if (std::ranges::find(now, places.front()) != now.end()) return unreadable_record(shard, first);
+  if (std::ranges::contains(now, places.front())) return unreadable_record(shard, first);
   return first;
 }
 

@@ -17,8 +17,7 @@ void RunReader::load() {
   std::vector<Run> before = std::exchange(runs_, {});
   for (RunInfo& info : stored_.manifest().runs) {
     Run& run = runs_.emplace_back(Run{std::move(info), {}});
-    const auto known = std::find_if(before.begin(), before.end(),
-                                    [&](const Run& other) { return other.info.id == run.info.id; });
+    const auto known = std::ranges::find(before, run.info.id, [](const Run& old) { return old.info.id; });
     if (known != before.end()) run.segments = std::move(known->segments);
     for (Segment& segment : run.segments) segment.filter = {};
     load_segments(run);

@@ -306,8 +306,7 @@ AttributeValues read_attributes(const QueueOptions& options, std::string_view re
 }
 
 bool is_settable_attribute(std::string_view name) noexcept {
-  return std::any_of(settable_attributes.begin(), settable_attributes.end(),
-                     [name](const SettableAttribute& attribute) { return attribute.name == name; });
+  return std::ranges::contains(settable_attributes, name, &SettableAttribute::name);
 }
 
 void apply_attributes(const Call& call, std::string_view queue, QueueOptions& options) {
