@@ -16,7 +16,7 @@ SendSequencer::SendSequencer(const ShardRunner& shard, const ForwardQueue& forwa
     shard.services.storage.waiting_bytes.watch(shard.replica.id, buffer->bytes());
 }
 
-bool SendSequencer::intercept_send(const RequestPointer& request) {
+bool SendSequencer::hold_or_refuse(const RequestPointer& request) {
   if (!sends_messages(*request)) {
     if (!must_wait(*request)) return false;
     hold(request);

@@ -48,7 +48,7 @@ class SendSequencer {
   /// returns true.
   bool intercept(const RequestPointer& request) {
     // A shard that is not replicated never changes its leader, so only a seal makes its sends wait.
-    return (shard_.replica.group != nullptr || pauses_ != 0) && intercept_send(request);
+    return (shard_.replica.group != nullptr || pauses_ != 0) && hold_or_refuse(request);
   }
   /// Returns whether the request could overtake an older request if it proceeded now.
   bool must_wait(const Request& request);
@@ -117,7 +117,7 @@ class SendSequencer {
     friend bool operator==(const Announcement&, const Announcement&) = default;
   };
 
-  bool intercept_send(const RequestPointer& request);
+  bool hold_or_refuse(const RequestPointer& request);
   ReorderBuffer& buffer_of(const Request& request) noexcept;
   std::array<ReorderBuffer*, 3> buffers() noexcept { return {&own_, &forwarded_, &early_}; }
   bool is_closed(const ReorderBuffer& buffer) const;
