@@ -32,7 +32,7 @@ unpack_debian_sources() (
   rm -rf "$directory"
   mkdir -p "$directory/download"
   cd "$directory/download"
-  logged "$directory.log" "$root/tools/dev/private_apt.sh" apt source source $wanted
+  logged "$directory.log" "$root/tools/dev/private_apt.sh" apt source $wanted
   for package in "$@"; do
     logged "$directory.log" dpkg-source -x "$(dpkg-query -W -f '${source:Package}' "$package")"_*.dsc \
       "../$package"

@@ -1,24 +1,18 @@
 #!/bin/sh
 # Runs apt-get with this machine's sources but a state of its own, in which nothing is installed. It is for
-# downloads only: it needs no root, and changes nothing outside STATE_DIR and the current directory.
-# Usage: private_apt.sh STATE_DIR ARCHITECTURE|source APT_GET_ARGUMENTS...
-# Binary packages arrive in STATE_DIR/archives, and source packages in the current directory.
+# source packages: it needs no root, and changes nothing outside STATE_DIR and the current directory.
+# Usage: private_apt.sh STATE_DIR APT_GET_ARGUMENTS...
+# Source packages arrive in the current directory.
 set -eu
 mkdir -p "$1/lists/partial" "$1/archives/partial"
 state=$(cd "$1" && pwd)
-architecture=$2
-shift 2
+shift
 
-type=deb
-if [ "$architecture" = source ]; then
-  type=deb-src
-  architecture=$(dpkg --print-architecture)
-fi
 rm -rf "$state/sources"
 mkdir "$state/sources"
 for file in /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources; do
   [ -f "$file" ] || continue
-  sed -E "/^deb-src[[:blank:]]/d; s/^deb[[:blank:]]/$type /; s/^Types:.*/Types: $type/" "$file" \
+  sed -E "/^deb-src[[:blank:]]/d; s/^deb[[:blank:]]/deb-src /; s/^Types:.*/Types: deb-src/" "$file" \
     >"$state/sources/${file##*/}"
 done
 
@@ -27,9 +21,6 @@ cat >"$state/apt.conf" <<TEXT
 #clear APT::Update::Pre-Invoke;
 #clear APT::Update::Post-Invoke;
 #clear APT::Update::Post-Invoke-Success;
-#clear APT::Architectures;
-APT::Architecture "$architecture";
-APT::Architectures { "$architecture"; };
 APT::Sandbox::User "$(id -un)";
 Acquire::Languages "none";
 Acquire::Retries "3";
