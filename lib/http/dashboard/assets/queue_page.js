@@ -127,11 +127,7 @@ function topicsLoader(queue) {
   let loaded = null;
   return async () => {
     if (!loaded || performance.now() - loaded.at > TOPICS_AGE_MAX) {
-      const { topics } = await call("subscriptions", { queue }).catch((error) => {
-        // The leader may run a release that has no topics.
-        if (error.code !== "not_supported") throw error;
-        return { topics: [] };
-      });
+      const { topics } = await call("subscriptions", { queue });
       loaded = { topics, at: performance.now() };
     }
     return loaded.topics;
