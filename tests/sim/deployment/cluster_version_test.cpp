@@ -38,6 +38,19 @@ TEST_CASE("cluster version: followers remember what a feature has reached") {
   CHECK(retry_early(rig.node((leader + 1) % 3)) == errc::ok);
 }
 
+TEST_CASE("cluster version: a leader that joined later has it, although it never met one of the members") {
+  SimRig rig(SimRig::stopped, {.peers = 4, .founders = 3, .full_stack = true});
+  for (std::size_t peer = 0; peer < rig.size(); ++peer) rig.set_versions(peer, newer_release);
+  rig.form();
+  REQUIRE(retry_early(rig.leading()) == errc::ok);
+  rig.run_for(2s);
+  rig.crash(rig.follower, false);
+  rig.add_and_join(3);
+  REQUIRE(rig.poll_until([&] { return rig.row(3).votes; }));
+  rig.make_leader(3);
+  CHECK(retry_early(rig.node(3)) == errc::ok);
+}
+
 TEST_CASE("cluster version: a later release does not raise it by itself, so a peer can be rolled back") {
   SimRig rig(SimRig::stopped, {.full_stack = true});
   start_all_peers(rig, newer_release);
