@@ -115,6 +115,8 @@ function(peerq_test_support)
   target_link_libraries(peerq_test_main PUBLIC Catch2::Catch2)
   # Without a try block around each assertion: an unexpected exception still fails the test case.
   target_compile_definitions(peerq_test_main PUBLIC CATCH_CONFIG_FAST_COMPILE)
+  # Catch2's macros use __COUNTER__.
+  target_compile_options(peerq_test_main PUBLIC $<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions>)
 endfunction()
 
 # peerq_only_with_threads(<list of sources> <expression>): leaves those whose path matches, and those that

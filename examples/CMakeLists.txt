@@ -84,6 +84,8 @@ if(PEERQ_BUILD_TESTS)
   # Its six dead letters must be logged. The rest are peers that cannot reach one that is down.
   peerq_example_test("demo loses nothing" demo "records 30000.lost 0" RUNS 1 MIN_WARNINGS 6 MAX_WARNINGS 45
     ARGUMENTS --records 10000)
+  # It mostly waits, so it starts first.
+  set_tests_properties("${PEERQ_TEST_PREFIX}example: demo loses nothing" PROPERTIES COST 100)
   peerq_example_test("demo refuses wrong arguments" demo ".*Value 5 not in range.*" STATUS 2 RUNS 1
     ARGUMENTS --records 5)
   peerq_example_test("demo refuses a missing file" demo ".*no/such/file.*" STATUS 2 RUNS 1
