@@ -39,16 +39,18 @@ TEST_CASE("cluster version: followers remember what a feature has reached") {
 }
 
 TEST_CASE("cluster version: a leader that joined later has it, although it never met one of the members") {
-  SimRig rig(SimRig::stopped, {.peers = 4, .founders = 3, .full_stack = true});
+  SimRig rig(SimRig::stopped, {.peers = 5, .founders = 3, .full_stack = true});
   for (std::size_t peer = 0; peer < rig.size(); ++peer) rig.set_versions(peer, newer_release);
   rig.form();
+  rig.add_and_join(3, {.votes = false});  // a voter that is down would hold up the next promotion
+  rig.run_for(5s);
   REQUIRE(retry_early(rig.leading()) == errc::ok);
   rig.run_for(2s);
-  rig.crash(rig.follower, false);
-  rig.add_and_join(3);
-  REQUIRE(rig.poll_until([&] { return rig.row(3).votes; }));
-  rig.make_leader(3);
-  CHECK(retry_early(rig.node(3)) == errc::ok);
+  rig.crash(3, false);
+  rig.add_and_join(4);
+  REQUIRE(rig.poll_until([&] { return rig.row(4).votes; }));
+  rig.make_leader(4);
+  CHECK(retry_early(rig.node(4)) == errc::ok);
 }
 
 TEST_CASE("cluster version: a later release does not raise it by itself, so a peer can be rolled back") {
