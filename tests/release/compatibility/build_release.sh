@@ -37,7 +37,7 @@ case $release in
 esac
 for name in $too_new; do rm examples/compatibility/$name.*; done
 # Before 0.5.0, the internal headers lay beside the public ones.
-[ -e include/peerq/detail/tool_support.hpp ] ||
+[ -e include/peerq/detail/declaration_support.hpp ] ||
   sed -i 's|<peerq/detail/\(.*_support\.hpp\)>|<peerq/\1>|' examples/compatibility/*.?pp
 [ "$release" != 31c220f4 ] || cp -p "$here/golden/sixth/content.inc" examples/compatibility
 
