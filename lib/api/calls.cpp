@@ -3,6 +3,7 @@
 #include <atomic>
 #include <variant>
 
+#include "api/admin/pending_declarations.hpp"
 #include "call/stoppable_wait.hpp"
 
 namespace peerq::detail {

@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 
+#include "api/admin/pending_declarations.hpp"
 #include "api/deadline.hpp"
 #include "api/monitoring/missing_voters.hpp"
 #include "api/node_state.hpp"
