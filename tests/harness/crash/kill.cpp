@@ -55,8 +55,9 @@ class KillRun : AnyKillRun {
   }
 
   bool live_and_die(std::uint32_t cycle, test::Random& random) {
-    // A quarter of the processes are killed early, during startup and recovery.
-    const bool young = random.chance(1, 4);
+    // Every fourth process is killed early, during startup and recovery. Chosen at random, they could be more
+    // than the half that need not come back to work.
+    const bool young = cycle % 4 == 2;
     const auto most = static_cast<std::uint64_t>(options_->life_max.count());
     const auto life = std::chrono::milliseconds(young ? random.below(60) : random.below(most));
     const auto openings = test::read_file(paths_.openings).size();
