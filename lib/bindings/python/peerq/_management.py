@@ -12,12 +12,11 @@ from . import _lazy as views
 from ._call import interruptibly
 from ._member import Member
 from ._native import c_text, create, decode, invoke, library, record_items
-from ._options import (Body, Duration, Option, check_count, duration_text, id_bytes, is_uuid, make_options,
-                       to_bytes)
+from ._options import (BATCH_MAX, Body, Duration, Option, check_count, duration_text, id_bytes, is_uuid,
+                       make_options, to_bytes)
 from ._record import Record, fetch_record
 from ._typing import TYPE_CHECKING, Any, Self
 
-_BATCH_MAX = 1_000
 _PAGE_SIZE = 100
 
 if TYPE_CHECKING:
@@ -177,7 +176,7 @@ class QueueManagement(Member):
             check_count(max_messages, "max_messages")
         kicked = 0
         while kicked != max_messages:
-            wanted = _BATCH_MAX if max_messages is None else min(_BATCH_MAX, max_messages - kicked)
+            wanted = BATCH_MAX if max_messages is None else min(BATCH_MAX, max_messages - kicked)
             count = self._count(library.peerq_queue_kick_all, max_messages=wanted, timeout=timeout)
             kicked += count
             if count < wanted:

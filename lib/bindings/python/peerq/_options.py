@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ctypes import byref, c_int64
 from datetime import datetime, timedelta
 
-from ._errors import InvalidArgument
+from ._errors import Error, InvalidArgument
 from ._native import Handle, c_text, create, decode, invoke, library, record_items
 from ._typing import TYPE_CHECKING, T
 
@@ -41,6 +41,8 @@ if sys.implementation.name == "cpython":
 
     pythonapi.Py_IncRef(py_object(sys.modules.get("_datetime")))
 
+# The limit of a batch. The other lists that have a limit have a lower one, which the library checks.
+BATCH_MAX = 1_000
 # The values that each queue option takes, such as b"TIME|none".
 QUEUE_OPTION_FORMS = dict(record_items(create(library.peerq_queue_option_forms, library.peerq_record_free)))
 # The options for which a number means seconds. Calls share some names with queues, such as `delay`.
@@ -77,6 +79,14 @@ def iterate(values: Iterable[T], what: str) -> Iterator[T]:
         return iter(values)
     except TypeError as error:
         raise TypeError(f"{what} must be a list or another iterable: {error}") from None
+
+
+def iterate_limited(values: Iterable[T], what: str, error: type[Error] = InvalidArgument) -> Iterator[T]:
+    """Raises at the first item that no batch can hold, because `values` may be endless."""
+    for count, value in enumerate(iterate(values, what)):
+        if count == BATCH_MAX:
+            raise error(f"{what} has more than {BATCH_MAX:,} items, which is too many for one call")
+        yield value
 
 
 def check_count(value: object, name: str) -> None:
@@ -150,11 +160,11 @@ def _entries(name: str, value: object) -> Iterator[tuple[str, bytes]]:
     elif isinstance(value, Named) and name in _NAMING_OPTIONS[value._kind]:
         yield name, to_bytes(value.name, name)
     elif name == "subjects" and isinstance(value, Iterable) and not isinstance(value, (str, bytes, Mapping)):
-        yield from ((name, to_bytes(prefix, "each of subjects")) for prefix in value)
+        yield from ((name, to_bytes(prefix, "each of subjects")) for prefix in iterate_limited(value, name))
     elif name in ("subject", "subjects"):
         yield name, to_bytes(value, name)
     elif name == "causes" and isinstance(value, Iterable) and not isinstance(value, (str, bytes)):
-        yield name, b",".join(to_bytes(cause, "each of causes") for cause in value)
+        yield name, b",".join(to_bytes(cause, "each of causes") for cause in iterate_limited(value, name))
     elif name in _MAPPINGS:
         if not isinstance(value, Mapping):
             raise TypeError(f"{name} must be a mapping, not {type(value).__name__}")

@@ -12,13 +12,13 @@ from datetime import datetime
 from . import _lazy as views
 from ._call import Call, awaitable, blocking, interruptibly, item_error, quick_wait_ms
 from ._consumer import Consumer
-from ._errors import InvalidArgument
+from ._errors import BatchTooLarge, InvalidArgument
 from ._fork import PerProcess, this_process
 from ._json import encode_json
 from ._management import MessageId, QueueManagement, message_id
 from ._message import ACTIONS, Batch, Message, receive_quick, take_message, take_messages
 from ._native import ID_SIZE, Handle, c_text, invoke, invoke_quick, library
-from ._options import Body, Duration, Option, iterate, make_options, to_bytes
+from ._options import Body, Duration, Option, iterate, iterate_limited, make_options, to_bytes
 from ._record import only_record
 from ._results import Outcomes
 from ._sends import awaitable_send
@@ -94,8 +94,8 @@ def _read_drained(results: Handle) -> views.Drained:
     return only_record(results).build(views.Drained)
 
 
-def encode_messages(method: str,
-                    messages: Iterable[Body | Outgoing]) -> tuple[list[bytes], list[Handle | None]]:
+def encode_messages(method: str, messages: Iterable[Body | Outgoing], *,
+                    is_batch: bool = True) -> tuple[list[bytes], list[Handle | None]]:
     """Returns the body and the options of each message."""
     if isinstance(messages, (str, bytes, bytearray, memoryview)):
         raise TypeError(f"{method} takes a list of bodies; use {method.partition('_')[0]} for a single one")
@@ -103,8 +103,9 @@ def encode_messages(method: str,
         raise TypeError(f"{method} takes a list of bodies, not a mapping, whose values it would lose")
     bodies = []
     options = []
+    each = iterate_limited(messages, "messages", BatchTooLarge) if is_batch else iterate(messages, "messages")
     # A generator may reuse its buffer, so each message is encoded before the next is taken.
-    for index, message in enumerate(iterate(messages, "messages")):
+    for index, message in enumerate(each):
         try:
             if isinstance(message, Outgoing):
                 bodies.append(to_bytes(message.body, "the body"))
@@ -192,7 +193,7 @@ class Queue(QueueManagement):
         It reads all of `messages` before it sends the first. If some fail, it raises BatchError, which has a
         result for each message. In a FIFO queue, none overtakes a failed message of its group.
         """
-        bodies, each = encode_messages("send_many", messages)
+        bodies, each = encode_messages("send_many", messages, is_batch=False)
         return start_batch(read_all_sent, library.peerq_send_many_start, self._handle, bodies, each, options)
 
     def send_json(self, value: object, **options: Any) -> Sent:
@@ -316,8 +317,9 @@ class Queue(QueueManagement):
         """Calls `handler` for each message, on up to `concurrency` threads.
 
         The message is deleted when the handler returns. It is retried if the handler raises, returns False or
-        takes longer than `timeout`. A returned awaitable or future is a part of the job, and so is the result
-        of `Pool.apply_async` or `gevent.spawn`. A thread cannot be ended, so a long job should check
+        an exception, or takes longer than `timeout`. A returned awaitable or future is a part of the job, and
+        so is the result of `Pool.apply_async` or `gevent.spawn`. Futures, coroutines and exceptions also
+        count inside a returned list, tuple, set or dict. A thread cannot be ended, so a long job should check
         `Message.stop_requested`.
 
         While jobs are quick, the worker receives messages ahead and deletes them in batches. `prefetch`, 0 to

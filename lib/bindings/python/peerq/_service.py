@@ -16,7 +16,7 @@ from ._log import LogReader
 from ._member import ServiceState
 from ._message import Message, return_unfinished, take_message, take_messages
 from ._native import Handle, c_text, create, decode, invoke, library
-from ._options import Duration, Option, Path, duration_seconds, duration_text, iterate, make_options
+from ._options import Duration, Option, Path, duration_seconds, duration_text, iterate_limited, make_options
 from ._queue import Queue
 from ._record import fetch_record, only_record
 from ._topics import Topic
@@ -144,7 +144,7 @@ class Service(ServiceState):
         return Transaction(handle, self.open_queue, wait_for_room)
 
     def _start_receive(self, read: Callable[[Handle], T], queues: Queues, **options: object) -> Call[T]:
-        chosen = list(iterate(queues, "queues"))
+        chosen = list(iterate_limited(queues, "queues"))
         for queue in chosen:
             if not isinstance(queue, Queue):
                 raise TypeError(f"queues must contain what Service.queue returns, not {type(queue).__name__}")
@@ -358,7 +358,7 @@ def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options:
         raise Forked(f"the peer {address} runs in the parent process; use peerq.connect in a forked child")
 
     path = _absolute(directory, "the directory")
-    members = peers if isinstance(peers, str) else list(iterate(peers, "peers"))
+    members = peers if isinstance(peers, str) else list(iterate_limited(peers, "peers"))
     opener = _Opener("peerq_open_peer", c_text(os.fsencode(path), "the directory"),
                      {**options, "address": address, "peers": members})
     service = Service(path, opener(), refuse)
@@ -375,7 +375,7 @@ def connect(addresses: str | Iterable[str], **options: Option) -> Service:
     """
     if options.get("keep_alive") is not None:  # A receive has a flag of the same name.
         options["keep_alive"] = duration_text(options["keep_alive"], "keep_alive")
-    each = [addresses] if isinstance(addresses, str) else iterate(addresses, "addresses")
+    each = [addresses] if isinstance(addresses, str) else iterate_limited(addresses, "addresses")
     joined = ",".join(decode(c_text(address, "the address")) for address in each)
     has_authority = options.get("tls_authority") or options.get("credentials_file")
     if "tls://" in joined.lower() and not has_authority and not os.path.isdir("/usr/lib/ssl"):
@@ -389,7 +389,7 @@ def connect(addresses: str | Iterable[str], **options: Option) -> Service:
 
 def _write_credentials(function: Callable[..., int], path: Path, hosts: str | Iterable[str],
                        valid_for: Duration | None) -> None:
-    each = [hosts] if isinstance(hosts, str) else iterate(hosts, "hosts")
+    each = [hosts] if isinstance(hosts, str) else iterate_limited(hosts, "hosts")
     invoke(function, c_text(os.fsencode(_absolute(path, "the credentials file")), "the path"),
            b",".join(c_text(host, "the host") for host in each), make_options({"valid_for": valid_for}))
 
