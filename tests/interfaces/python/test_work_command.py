@@ -65,6 +65,8 @@ JOBS = {"wait": wait, "hold_gil": hold_gil, "block": block, "poison": crash_in_c
         "reject": lambda message: message.reject(message.attributes["why"]),
         "false": lambda _: False, "future": lambda _: concurrent.futures.ThreadPoolExecutor().submit(int, ""),
         "ack": ack_early, "describe": describe, "wrong": lambda message: message.nack(delay=-1),
+        "error": lambda _: OSError("returned"),
+        "futures": lambda _: [concurrent.futures.ThreadPoolExecutor().submit(float, text) for text in "1x"],
         "nap": nap, "slow crash": crash_slowly}
 
 def run(message):
@@ -191,7 +193,8 @@ class Command(JobsCase):
     def test_each_failure_counts_with_its_reason_and_work_goes_on(self):
         reasons = {"unknown": "KeyError", "crash": "process exited with status 0", "exit": "SystemExit",
                    "reject": "no customer", "block": "in a block", "wrong": "InvalidArgument: delay",
-                   "false": "the handler returned False", "future": "ValueError"}
+                   "false": "the handler returned False", "future": "ValueError",
+                   "error": "OSError: returned", "futures": "ValueError: could not convert"}
         sent = self.jobs.send_batch([*reasons, "good"], attributes={"why": "no customer"})
         worker = self.work()
         for each, expected in zip(sent, reasons.values()):

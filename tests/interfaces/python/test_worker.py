@@ -1,6 +1,7 @@
 """Queue.work and Queue.work_async."""
 
 import asyncio
+import collections
 import contextlib
 import logging
 import logging.handlers
@@ -11,7 +12,7 @@ import sys
 import threading
 import time
 import unittest
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from unittest import mock
 
 from support import PATIENCE, JobsCase, wait_until
@@ -261,15 +262,85 @@ class BothForms:
         self.assertEqual(self.errors_after(lambda: False), {"the handler returned False"})
         self.assertIn("failed on attempt 1: the handler returned False", self.log())
         self.assertEqual(self.errors_after(lambda: {}["key"]), {"KeyError: 'key'"})
-        self.assertEqual(self.errors_after(lambda: (each for each in ())),
-                         {"TypeError: the handler returned a generator, which has not run"})
+        self.assertEqual(self.errors_after(lambda: KeyError("key")), {"KeyError: 'key'"})
+        self.assertEqual(self.errors_after(lambda: KeyError),
+                         {"TypeError: the handler returned the class KeyError; raise it instead"})
+
+    def test_a_lazy_iterator_fails_the_job(self):
+        pool = multiprocessing.pool.ThreadPool(1)
+        self.addCleanup(pool.terminate)
+        for name, compute in {"generator": lambda: (each for each in ()), "map": lambda: [map(int, "1")],
+                              "IMapIterator": lambda: pool.imap(int, "1")}.items():
+            self.assertEqual(self.errors_after(compute),
+                             {f"TypeError: the handler returned a lazy iterator ({name}), which nothing "
+                              "reads; loop over it in the handler"})
+
+    def test_an_exception_in_a_collection_fails_the_job(self):
+        def failed():
+            future = Future()
+            future.set_exception(KeyError("key"))
+            return future
+
+        async def gathered():
+            return await asyncio.gather(asyncio.to_thread({}.pop, "key"), return_exceptions=True)
+
+        for compute in (lambda: [1, KeyError("key"), ValueError()], lambda: [failed()], gathered,
+                        lambda: ({failed()}, set()), lambda: {failed(): "url"}, lambda: {"url": failed()},
+                        lambda: {"url": failed()}.values(), lambda: collections.deque([failed()])):
+            with self.subTest(line=compute.__code__.co_firstlineno):
+                self.assertEqual(self.errors_after(compute), {"KeyError: 'key'"})
+
+    def test_the_work_in_a_collection_ends_before_the_job_and_decides_it(self):
+        def slowly():
+            time.sleep(0.01)
+            ended.append(self.counts().get("in_flight"))
+            return False  # In a collection, it is only a value.
+
+        for compute, error in ((slowly, None), (lambda: slowly() or {}["key"], "KeyError: 'key'")):
+            ways = self.ways_to_return(compute)
+            del ways["plain"]
+            for name, start in ways.items():
+                async def asynchronous(_):
+                    return [start(), start()]
+
+                for handler in (lambda _: [start(), start()], asynchronous):
+                    with self.subTest(name, handler=handler.__name__, error=error):
+                        ended = []
+                        self.jobs.purge()
+                        self.jobs.send("job")
+                        self.work(handler, idle_timeout=0)
+                        self.assertEqual(ended, [1, 1])
+                        self.assertEqual([job.last_error for job in self.jobs.list()], [error] * bool(error))
+
+    def test_overdue_futures_in_a_list_are_cancelled_or_keep_the_lease_until_they_end(self):
+        pool, futures = ThreadPoolExecutor(1), []
+        self.addCleanup(pool.shutdown)
+
+        def handler(_):
+            futures.extend(pool.submit(self.finish.wait) for _ in range(2))
+            return futures
+
+        self.jobs.send("job")
+        working = self.in_background(handler, timeout=0.3, idle_timeout=0)
+        wait_until(lambda: futures[1:] and futures[1].cancelled() or working.done(), "the timeout")
+        self.assertEqual(self.counts(), {"in_flight": 1})
+        self.finish.set()
+        working.result(PATIENCE)
+        self.assertEqual(self.counts(), {"parked": 1})
 
     def test_other_results_succeed(self):
         class Row:  # The rows of some database libraries are like this.
             def __await__(self):
                 return asyncio.sleep(0, self).__await__()
 
-        for value in (None, True, 0, 1, "", [], [False], Row()):
+        class Connection:  # Awaiting it would connect again.
+            def __await__(self):
+                raise AssertionError
+
+        circle = [Future()]
+        circle[0].set_result(circle)
+        for value in (None, True, 0, 1, "", [], [False], Row(), [Connection()], {"retry_on": [KeyError]},
+                      circle, iter([KeyError()])):  # The cursor of a database is an iterator too.
             with self.subTest(repr(value)):
                 self.assertEqual(self.errors_after(lambda: value), {None})
         self.assertEqual(self.log(), "")

@@ -222,6 +222,26 @@ class Gevent(FaultCase):
         """).finish()
         self.assertIn("left: [('one', 'parked')]", output)
 
+    def test_greenlets_in_a_list_or_a_killed_one_decide_the_job(self):
+        for patch in (self.patch, "import gevent"):
+            output = self.python(f"""
+                {patch}
+                import peerq
+
+                def handle(message):
+                    greenlets = [gevent.spawn_later(0.05, int, text) for text in message.text.split()]
+                    if message.text == "0":
+                        greenlets[0].kill()
+                        return greenlets[0]
+                    return greenlets
+
+                jobs = peerq.temporary().queue("jobs", max_receives=1)
+                jobs.send_batch(["0", "1 2", "1 two"])
+                jobs.work(handle, idle_timeout=0)
+                print("left:", sorted((job.text, job.status) for job in jobs.list()))
+            """).finish()
+            self.assertIn("left: [('0', 'parked'), ('1 two', 'parked')]", output)
+
     def test_an_overdue_job_shows_where_it_hangs(self):
         cases = [("work", "hang"), ("command", "hang"), ("command", "hang_async")]
         for case, worker in [(case, self.work(*case, ["a"], first=self.patch, timeout=2)) for case in cases]:

@@ -14,13 +14,13 @@ import threading
 import time
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
-from concurrent.futures import Future
 from types import CoroutineType, FrameType
 from typing import TYPE_CHECKING, Any
 
 from .._errors import chain_of
 from .._message import Message, failure_of
 from .._warnings import get_logger, print_to_default_log, printable
+from .returned import Returned
 
 if TYPE_CHECKING:
     import asyncio
@@ -76,27 +76,6 @@ def _awaiting_frames(coroutine: Any) -> Iterator[tuple[FrameType, int]]:
         coroutine = coroutine.cr_await
 
 
-def _is_pending(result: object) -> bool:
-    """Whether it is the work of a pool or a greenlet, for which `get` waits."""
-    return isinstance(result, (getattr(sys.modules.get("multiprocessing.pool"), "AsyncResult", ()),
-                               getattr(sys.modules.get("gevent"), "Greenlet", ())))
-
-
-async def _result_of(future: Future[object]) -> object:
-    """A future that is running cannot be cancelled, and its message must not return until it has ended."""
-    import asyncio
-
-    loop, ended = asyncio.get_running_loop(), asyncio.Event()
-    future.add_done_callback(lambda _: loop.call_soon_threadsafe(ended.set))
-    try:
-        await ended.wait()
-    except asyncio.CancelledError:
-        if future.cancel():
-            raise
-        await ended.wait()
-    return future.result()
-
-
 def check_handler(handler: Handler) -> None:
     """Refuses a handler that would fail every job."""
     if not callable(handler):
@@ -119,7 +98,7 @@ class StopCause(enum.IntEnum):
 class Job:
     """One thread runs the job, and any other may ask it to stop. Times are those of `time.monotonic`."""
 
-    # What the handler raised.
+    # What the handler raised or returned.
     exception: BaseException | None = None
     # What failed the message in a `with` block. The handler may have caught it afterwards.
     block_exception: BaseException | None = None
@@ -132,7 +111,7 @@ class Job:
     # The handler knows of the request, so a normal return no longer means that its work is done.
     _has_seen_request = False
     _task: asyncio.Task[None] | None = None
-    _has_returned_false = False
+    _returned: Returned | None = None
     # Where the handler is running. Under gevent, it has a greenlet instead of a thread.
     _thread_id = 0
     _greenlet: object = None
@@ -202,12 +181,10 @@ class Job:
         if current_greenlet := getattr(sys.modules.get("greenlet"), "getcurrent", None):
             self._greenlet = current_greenlet()
         try:
-            result: Any = handler(self.message)
+            result = handler(self.message)
             if result is None or isinstance(result, CoroutineType):
                 return result
-            while _is_pending(result):
-                result = result.get()
-            return self._rest_after(result)
+            return self._rest_after(result, may_block=True)
         except BaseException as exception:
             self.exception = exception
         finally:
@@ -215,20 +192,15 @@ class Job:
             self._greenlet = None
         return None
 
-    def _rest_after(self, result: Any) -> Awaitable[object] | None:
+    def _rest_after(self, result: object, may_block: bool = False) -> Awaitable[object] | None:
         """Judges the result of the handler, or of something that it returned. Returns what is left."""
-        if result is None or inspect.isawaitable(result):
-            return result
-        if isinstance(result, Future):
-            return _result_of(result)
-        if _is_pending(result):
-            import asyncio
-
-            return asyncio.to_thread(result.get)
-        if inspect.isgenerator(result) or inspect.isasyncgen(result):
-            raise TypeError("the handler returned a generator, which has not run")
-        self._has_returned_false = result is False
-        return None
+        if result is None:
+            return None
+        if self._returned is None:
+            self._returned = Returned()
+        rest = self._returned.rest_after(result, may_block)
+        self.exception = self._returned.exception
+        return rest
 
     async def finish(self, rest: Awaitable[object]) -> None:
         """Run it in a task of its own, which a request to stop cancels."""
@@ -255,6 +227,7 @@ class Job:
         A traceback refers to the handler's variables, and through them often to its own exception.
         `traceback.clear_frames` would close other jobs' coroutines that share an exception.
         """
+        self._returned = None
         if self.exception is None and self.block_exception is None:
             return
         for exception in (self.exception, self.block_exception):
@@ -280,7 +253,7 @@ class Job:
             failure = failure_of(self.exception, is_stopping)
         elif self._has_seen_request:
             failure = counted_failure("the job lost its lease")
-        elif self._has_returned_false:
+        elif self._returned is not None and self._returned.is_false:
             failure = counted_failure("the handler returned False")
         else:
             return None
