@@ -11,13 +11,15 @@ LABEL_OPTIONS = {"fifo": "group_id", "topic": "subject", "unique": "unique_key"}
 
 def receive(service: peerq.Service, queue: peerq.Queue, feature: str, left: int, batch_size: int) -> None:
     while left > 0:
-        with queue.receive_batch(min(batch_size, left)) as batch:
-            bodies = [message.body for message in batch]
-            if feature == "transaction":
-                with service.transaction() as step:
-                    for message in batch:
-                        step.ack(message)
-                        step.send(queue, message.body)
+        batch = queue.receive_batch(min(batch_size, left))
+        bodies = [message.body for message in batch]
+        if feature == "transaction":
+            with service.transaction() as step:
+                for message in batch:
+                    step.ack(message)
+                    step.send(queue, message.body)
+        else:
+            batch.ack()
         assert bodies, "a message was lost"
         left -= len(bodies)
 

@@ -20,7 +20,7 @@ LAYERS = {
     "calls": "_options _json _text _turns _call _sends _results _record",
     "results": "_statistics _monitoring _views _lazy",
     "process": "_log _unsettled _fork",
-    "messages": "_progress _message _member _consumer _management",
+    "messages": "_message _member _consumer _management",
     "services": "_queue _topics _transaction _service _temporary __init__ __main__",
 }
 RANKS = {module: rank for rank, modules in enumerate(LAYERS.values()) for module in modules.split()}

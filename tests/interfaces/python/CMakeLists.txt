@@ -32,7 +32,7 @@ peerq_python_test("jobs that kill their process (S71)" "" python3 test_crashing_
 peerq_python_test("temporary services" "" python3 test_temporary.py)
 peerq_python_test("asyncio" "" python3 test_asyncio.py)
 peerq_python_test("failed, interrupted and unsettled jobs" "" python3 test_settlement.py)
-peerq_python_test("loops that leave a batch early" "" python3 test_batches.py)
+peerq_python_test("settling a batch" "" python3 test_batches.py)
 peerq_python_test("receiving ahead (S126)" "" python3 test_receive_ahead.py)
 peerq_python_test("counted, hanging and failed syncs" "" python3 test_syncs.py Counting Hanging Failing)
 peerq_python_test("common idioms" "" python3 test_idioms.py)

@@ -137,6 +137,6 @@ def bodies_in(queue):
     """Removes all ready messages, and returns their text in the order of delivery."""
     bodies = []
     while batch := queue.receive_batch(1_000):
-        with batch:
-            bodies += [message.text for message in batch]
+        bodies += [message.text for message in batch]
+        batch.ack()
     return bodies

@@ -230,12 +230,13 @@ class Settling(QueueCase):
 
     def test_a_batch_settles_what_is_left(self):
         self.jobs.send_batch("a b c d".split())
-        with self.assertRaises(ValueError), self.jobs.receive_batch(10) as batch:
-            batch[0].ack()
-            raise ValueError
+        batch = self.jobs.receive_batch(10)
+        batch[0].ack()
+        batch.nack()
         wait_until(lambda: self.counts() == (3, 0, 1), "the end of the backoff")
-        with self.jobs.receive_batch(10) as batch:
-            batch[1:].release()
+        batch = self.jobs.receive_batch(10)
+        batch[1:].release()
+        batch.ack()
         self.assertEqual(self.counts(), (2, 0, 2))
 
         batch = self.jobs.receive_batch(10)
@@ -244,8 +245,9 @@ class Settling(QueueCase):
         with self.assertRaises(peerq.BatchError) as caught:
             batch.ack()
         self.assertEqual([type(each) for each in caught.exception.results], [type(None), peerq.StaleReceipt])
-        with self.jobs.receive_batch(10) as batch:
-            self.assertEqual(len(batch), 0)
+        batch = self.jobs.receive_batch(10)
+        self.assertEqual(len(batch), 0)
+        batch.ack()
 
     def test_a_transaction_applies_everything_or_nothing(self):
         results = self.service.queue("results", max_messages=1)
@@ -282,9 +284,11 @@ class Settling(QueueCase):
         self.assertRaises(KeyError, process, ["a"], KeyError)
         self.assertRaises(peerq.QueueFull, process, ["a", "b"])
         wait_until(lambda: self.counts() == (2, 0, 0), "the messages to return")
-        with self.service.transaction() as transaction, self.jobs.receive_batch(2) as batch:
+        batch = self.jobs.receive_batch(2)
+        with self.service.transaction() as transaction:
             transaction.ack(batch[0])
             transaction.send(results, "a")
+            batch.ack()
         self.assertEqual((self.counts(), bodies_in(results)), ((0, 0, 2), ["a"]))
 
     def test_a_transaction_commits_once(self):

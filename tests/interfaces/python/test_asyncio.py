@@ -80,8 +80,9 @@ class Asyncio(JobsCase, unittest.IsolatedAsyncioTestCase):
                     consumer.stop()
 
         await asyncio.gather(work(), work(), work(), self.jobs.send_batch_async(map(str, range(20))))
-        async with await results.receive_batch_async(100) as batch:
-            self.assertEqual(sorted(int(message.body) for message in batch), list(range(20)))
+        batch = await results.receive_batch_async(100)
+        self.assertEqual(sorted(int(message.body) for message in batch), list(range(20)))
+        await batch.ack_async()
         self.assertEqual((self.jobs.statistics().deleted, results.statistics().deleted), (20, 20))
 
     async def test_closing_ends_a_waiting_receive(self):

@@ -1,182 +1,153 @@
-"""What the end of a batch's `with` block does with the messages that a loop did not reach."""
+"""A batch settles only what the program tells it to."""
 
 import asyncio
 import contextlib
-import itertools
 import unittest
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from unittest import mock
 
 from support import PATIENCE, JobsCase
 
 import peerq
 
-Block = Callable[[peerq.Batch], object]
+
+def enter(batch):
+    with batch:
+        raise AssertionError("the block has run")
 
 
-def up_to_b(messages) -> None:
-    for message in messages:
-        if message.text == "b":
-            break
+def enter_async(batch):
+    async def run():
+        async with batch:
+            raise AssertionError("the block has run")
+
+    asyncio.run(run())
 
 
-def read_all(messages) -> list[str]:
-    return [message.text for message in messages]
+class BatchCase(JobsCase):
+    options = {"max_receives": 1}  # One attempt parks a message, so the ready ones have used none.
 
-
-def break_before(messages, count: int) -> None:
-    for number, message in enumerate(messages):
-        if number == count:
-            break
-        assert message.body
-
-
-def with_inner_loops(batch: peerq.Batch, last: str) -> None:
-    for message in batch:
-        assert message in batch and any(batch)
-        if last != "d":
-            list(batch)
-        if message.text == last:
-            return
-
-
-def shared_by_threads(batch: peerq.Batch) -> None:
-    with ThreadPoolExecutor(4) as pool:
-        list(pool.map(list, [iter(batch)] * 4))
-
-
-class Loops(JobsCase):
-    options = {"max_receives": 1}
-
-    def fill(self) -> peerq.Batch:
+    def fill(self, **options):
         self.jobs.purge()
         self.jobs.send_batch(list("abcd"))
+        return self.jobs.receive_batch(4, **options)
+
+    def fill_group(self):
+        self.jobs = self.service.queue("ordered", type="fifo", retry_base=0.01, visibility_timeout="1h")
+        self.jobs.purge()
+        self.jobs.send_batch(list("abcd"), group_id="g")
         return self.jobs.receive_batch(4)
 
-    def texts(self, status: str) -> str:
-        return "".join(sorted(job.text for job in self.jobs.list(status)))
+    def left(self):
+        """Returns the bodies of the queue's messages, by their status."""
+        found = {}
+        for job in sorted(self.jobs.list(), key=lambda job: job.text):
+            found[job.status] = found.get(job.status, "") + job.text
+        return found
 
-    def check(self, block: Block, ready: str, parked: str = "", is_quiet: bool = True) -> None:
-        """One attempt would park a message, so the ready ones have used none."""
-        def plain() -> None:
-            with self.fill() as batch:
-                block(batch)
+    def next_attempts(self):
+        return [(each.text, each.receive_count) for each in self.jobs.receive_batch(4, wait=PATIENCE)]
 
-        async def asynchronous() -> None:
-            async with self.fill() as batch:
-                block(batch)
 
-        for run in (plain, lambda: asyncio.run(asynchronous())):
-            with self.assertRaises(ZeroDivisionError) if parked else contextlib.nullcontext():
-                with mock.patch("peerq._message.warn") as warn:
-                    run()
-            self.assertEqual(warn.called, not is_quiet)
-            self.assertEqual([self.texts(status) for status in ("ready", "parked", "in_flight")],
-                             [ready, parked, ""])
+class Blocks(BatchCase):
+    def refuse(self, run, batch):
+        self.assertRaisesRegex(TypeError, r"`with message:`.*batch\.ack\(\)", run, batch)
 
-    def test_what_a_loop_did_not_reach_is_released(self) -> None:
-        kept = []
-        cases: dict[str, tuple[Block, str]] = {
-            "break": (up_to_b, "cd"),
-            "next": (lambda batch: next(iter(batch)).text, "bcd"),
-            "a kept iterator": (lambda batch: kept.append(loop := iter(batch)) or next(loop).text, "bcd"),
-            "islice": (lambda batch: read_all(itertools.islice(batch, 3)), "d"),
-            "zip": (lambda batch: [each.text for _, each in zip([1], batch)], "bcd"),
-            "a map that never runs": (lambda batch: map(print, batch), "abcd"),
-            "reversed": (lambda batch: up_to_b(reversed(batch)), "a"),
-            "a slice": (lambda batch: list(batch[:2]), "cd"),
-            "break in a slice": (lambda batch: (batch[0].text, up_to_b(batch[1:])), "cd"),
-            "after a search": (lambda batch: (any(batch), batch[-1], up_to_b(batch)), "cd"),
-            "an explicit release": (lambda batch: (list(batch), up_to_b(batch), batch[2:].release()), "cd"),
-            "around other loops": (lambda batch: with_inner_loops(batch, "b"), "cd"),
-            "break before the first": (lambda batch: break_before(batch, 0), "abcd"),
-            "break before the third": (lambda batch: break_before(batch, 2), "cd"),
-            "break before the last": (lambda batch: break_before(batch, 3), "d"),
-            "a copy": (lambda batch: up_to_b(list(batch)), "cd"),
-            "a slice of a copy": (lambda batch: read_all(list(batch)[1:3]), "ad"),
-            "a sorted copy": (lambda batch: up_to_b(sorted(batch, key=lambda each: each.id)[::-1]), "a"),
-            "the fields of a copy": (lambda batch: [each.attributes for each in tuple(batch)[:1]], "bcd"),
-            "indexes": (lambda batch: up_to_b(batch[index] for index in range(4)), "cd"),
-            "the first index": (lambda batch: batch[0].text, "bcd"),
-            "after a copy": (lambda batch: (list(batch), up_to_b(batch)), "cd"),
-            "after the ids": (lambda batch: ([each.id for each in batch], up_to_b(batch)), "cd"),
-            "a copy after the ids": (lambda batch: ([each.id for each in batch], up_to_b([*batch])), "cd"),
-        }
-        for name, (block, ready) in cases.items():
-            with self.subTest(name):
-                self.check(block, ready)
+    def test_a_block_is_refused_and_releases_the_messages(self):
+        for run in (enter, enter_async):
+            for keep_alive in (False, True):
+                with self.subTest(run.__name__, keep_alive=keep_alive):
+                    self.refuse(run, self.fill(keep_alive=keep_alive))
+                    self.assertEqual(self.left(), {"ready": "abcd"})
 
-    def test_other_blocks_delete_the_whole_batch(self) -> None:
-        cases: dict[str, Block] = {
-            "no loop": len,
-            "only the newest": lambda batch: batch[-1].text,
-            "in": lambda batch: batch[0] in batch,
-            "a whole loop": list,
-            "reversed": lambda batch: list(reversed(batch)),
-            "after a search": lambda batch: (any(batch), list(batch)),
-            "indexes after a search": lambda batch: (any(batch), [batch[index] for index in range(4)]),
-            "around searches": lambda batch: with_inner_loops(batch, "d"),
-            "in slices": lambda batch: (list(batch[:2]), list(batch[2:])),
-            "threads": shared_by_threads,
-            "a whole copy": lambda batch: read_all(sorted(batch, key=lambda each: each.id)),
-            "all indexes": lambda batch: read_all(batch[index] for index in range(4)),
-            "a filter": lambda batch: read_all([each for each in batch if each.id == batch[1].id]),
-            "the newest of each group": lambda batch: read_all({it.group_id: it for it in batch}.values()),
-            "a sample": lambda batch: [each.text for number, each in enumerate(batch) if number == 2],
-            "zip": lambda batch: [each.text for _, each in zip(range(4), batch)],
-            "a search after the work": lambda batch: (read_all(batch), any(each.id for each in batch)),
-            "the first again": lambda batch: (read_all(batch), next(iter(batch)).text, batch[0].text),
-            "an explicit ack": lambda batch: (up_to_b(batch), batch.ack()),
-            "an ack before a search": lambda batch: (list(batch), batch.ack(), any(batch)),
-        }
-        for name, block in cases.items():
-            with self.subTest(name):
-                self.check(block, "")
+    def test_it_releases_only_its_own_unsettled_messages(self):
+        for run in (enter, enter_async):
+            batch = self.fill()
+            batch[0].ack()
+            batch[1].nack()
+            self.refuse(run, batch[:3])
+            self.assertEqual(self.left(), {"parked": "b", "ready": "c", "in_flight": "d"})
 
-    def test_a_partial_loop_over_bodies_that_were_all_read_releases_the_rest_with_a_warning(self) -> None:
-        self.check(lambda batch: (read_all(batch), up_to_b(batch)), "cd", is_quiet=False)
-        self.check(lambda batch: (read_all(batch), break_before(batch, 2)), "cd", is_quiet=False)
-        self.check(lambda batch: (read_all(batch), up_to_b(batch), batch[2:].release()), "cd")
+    def test_a_refused_fifo_batch_keeps_its_order_and_its_attempts(self):
+        self.refuse(enter, self.fill_group())
+        self.assertEqual(self.next_attempts(), [(text, 1) for text in "abcd"])
 
-    def test_an_exception_fails_only_what_the_loop_reached(self) -> None:
-        self.check(lambda batch: [1 / (message.text != "b") for message in list(batch) and batch], "cd", "ab")
-        self.check(lambda batch: [1 / (message.text != "b") for message in batch], "cd", "ab")
-        self.check(lambda batch: [1 / (message.text != "b") for message in list(batch)], "cd", "ab")
-        self.check(lambda batch: [1 / (2 - number) for number, _ in enumerate(batch)], "d", "abc")
+    def test_it_is_refused_even_if_nothing_can_be_released(self):
+        empty, batch = self.jobs.receive_batch(4), self.fill()
+        self.service.close()
+        for run in (enter, enter_async):
+            self.refuse(run, empty)
+            self.refuse(run, batch)
 
-    def test_an_exception_before_the_first_message_fails_all(self) -> None:
-        self.check(lambda batch: 1 / 0, "", "abcd")
-        self.check(lambda batch: (iter(batch), 1 / 0), "", "abcd")
 
-    def test_a_transaction_takes_only_what_the_loop_gave_it(self) -> None:
-        with self.service.transaction() as transaction, self.fill() as batch:
-            transaction.ack(next(iter(batch)))
-        self.assertEqual((self.texts("ready"), self.jobs.statistics().deleted), ("bcd", 1))
+class Calls(BatchCase):
+    def test_a_call_settles_the_rest_whatever_was_read(self):
+        for name, left in {"ack": {}, "nack": {"parked": "bcd"}, "release": {"ready": "bcd"}}.items():
+            for call in (getattr(peerq.Batch, name),
+                         lambda batch: asyncio.run(getattr(batch, f"{name}_async")())):
+                with self.subTest(name):
+                    batch = self.fill()
+                    for message in list(batch):
+                        with message:
+                            break
+                    self.assertEqual([each.queue_name for each in batch], ["jobs"] * 4)
+                    call(batch)
+                    self.assertEqual(self.left(), left)
 
-    def test_the_rest_of_a_group_that_a_reject_parks_is_not_deleted(self) -> None:
+    def test_gathered_blocks_settle_each_message_by_its_own_result(self):
+        async def process(message):
+            async with message:
+                await asyncio.sleep(0)
+                assert message.text != "b"
+
+        async def run(batch):
+            await asyncio.gather(*map(process, batch), return_exceptions=True)
+            await batch.ack_async()
+
+        asyncio.run(run(self.fill()))
+        self.assertEqual(self.left(), {"parked": "b"})
+
+    def test_the_rest_of_a_fifo_batch_is_released_after_a_failure(self):
+        batch = self.fill_group()
+        with self.assertRaises(ZeroDivisionError):
+            try:
+                for message in batch:
+                    with message:
+                        1 / (message.text != "b")
+            finally:
+                batch.release()
+        self.assertEqual(self.next_attempts(), [("b", 2), ("c", 1), ("d", 1)])
+
+    def test_an_ack_leaves_the_messages_of_an_open_transaction_to_it(self):
+        results = self.service.queue("results")
+        for ack in (peerq.Batch.ack, lambda batch: asyncio.run(batch.ack_async())):
+            batch = self.fill()
+            with self.service.transaction() as transaction:
+                transaction.ack(batch[0])
+                transaction.send(results, "a")
+                ack(batch)
+                self.assertEqual(self.left(), {"in_flight": "a"})
+            self.assertEqual((self.left(), results.purge()), ({}, 1))
+
+    def test_a_transaction_that_fails_returns_what_an_ack_has_left_to_it(self):
+        batch = self.fill()
+        with contextlib.suppress(KeyError), self.service.transaction() as transaction:
+            transaction.ack(batch[0])
+            batch.ack()
+            raise KeyError
+        self.service.close()  # Nothing has waited for the message of the transaction.
+        self.jobs = self.open().open_queue("jobs")
+        self.assertEqual(self.left(), {"parked": "a"})
+
+    def test_the_rest_of_a_group_that_a_reject_parks_is_not_deleted(self):
         for poison, marked, left in (("park_group", "bc", "bc"), ("skip", "", "b")):
             steps = self.service.queue(poison, type="fifo", poison=poison)
             steps.send_batch([*(peerq.Outgoing(text, group_id="g") for text in "abc"),
                               peerq.Outgoing("d", group_id="h")])
-            with steps.receive_batch(4) as batch:
-                self.assertEqual(read_all(batch), list("abcd"))
-                batch[1].reject("unreadable")
-                self.assertEqual("".join(each.text for each in batch if each.group_parked), marked)
+            batch = steps.receive_batch(4)
+            self.assertEqual([each.text for each in batch], list("abcd"))
+            batch[1].reject("unreadable")
+            self.assertEqual("".join(each.text for each in batch if each.group_parked), marked)
+            batch.ack()
             self.assertEqual("".join(sorted(job.text for job in steps.list())), left)
-
-    def test_a_fifo_group_keeps_its_order(self) -> None:
-        ordered = self.service.queue("ordered", type="fifo", retry_base=0.01)
-        ordered.send_batch(list("abcd"), group_id="g")
-        with self.assertRaises(KeyError), ordered.receive_batch(4) as batch:
-            up_to_b(batch)
-            raise KeyError
-        with ordered.receive_batch(4, wait=PATIENCE) as batch:
-            up_to_b(batch)
-        self.assertEqual([(each.text, each.receive_count) for each in batch],
-                         [("a", 2), ("b", 1), ("c", 1), ("d", 1)])
-        self.assertEqual([(each.text, each.receive_count) for each in ordered.receive_batch(4)],
-                         [("c", 1), ("d", 1)])
 
 
 if __name__ == "__main__":

@@ -45,10 +45,11 @@ class Batches(JobsCase):
     def test_sending_receiving_reading_and_deleting(self):
         def cycle(bodies):
             sent = self.jobs.send_batch(bodies, priority=7)
-            with self.jobs.receive_batch(1_000) as batch:
-                self.assertEqual([message.body for message in batch], bodies)
-                self.assertEqual([peerq.Sent(message.id, False) for message in batch], sent)
-                self.assertEqual({(message.priority, message.group_id) for message in batch}, {(7, None)})
+            batch = self.jobs.receive_batch(1_000)
+            self.assertEqual([message.body for message in batch], bodies)
+            self.assertEqual([peerq.Sent(message.id, False) for message in batch], sent)
+            self.assertEqual({(message.priority, message.group_id) for message in batch}, {(7, None)})
+            batch.ack()
 
         self.check_constant(cycle)
         self.assertEqual(self.jobs.statistics().deleted, 260)

@@ -14,8 +14,8 @@ import peerq
 class Failures(JobsCase):
     options = {"retry_base": 0.01}
 
-    def end_with(self, leased: peerq.Message | peerq.Batch, exception: BaseException) -> None:
-        with self.assertRaises(type(exception)), leased:
+    def end_with(self, message: peerq.Message, exception: BaseException) -> None:
+        with self.assertRaises(type(exception)), message:
             raise exception
 
     def test_only_a_shutdown_or_a_first_cancellation_is_free(self) -> None:
@@ -54,17 +54,18 @@ class Failures(JobsCase):
                 asyncio.run(asyncio.wait_for(handle(self.jobs.receive(wait=PATIENCE)), 0.01))
         self.assertEqual(self.jobs.statistics().parked, 1)
 
-    def test_a_cancelled_batch_counts_each_message_separately(self) -> None:
+    def test_cancellations_are_counted_for_each_message_separately(self) -> None:
         for body in ("old", "new"):
             self.jobs.send(body)
-            self.end_with(self.jobs.receive_batch(2), asyncio.CancelledError())
+            for message in self.jobs.receive_batch(2):
+                self.end_with(message, asyncio.CancelledError())
         messages = [self.jobs.receive(wait=PATIENCE) for _ in range(2)]
         self.assertEqual({each.text: each.receive_count for each in messages}, {"old": 2, "new": 1})
 
     def test_a_failed_fifo_batch_keeps_its_order_and_counts_only_its_first_message(self) -> None:
         ordered = self.service.queue("ordered", type="fifo", retry_base=0.01)
         ordered.send_batch(["a", "b", "c"], group_id="g")
-        self.end_with(ordered.receive_batch(3), KeyError())
+        ordered.receive_batch(3).nack()
         batch = ordered.receive_batch(3, wait=PATIENCE)
         self.assertEqual([(each.text, each.receive_count) for each in batch], [("a", 2), ("b", 1), ("c", 1)])
 
@@ -76,7 +77,7 @@ class Failures(JobsCase):
                 raise KeyError
 
         failures = [lambda message: self.end_with(message, KeyError()),
-                    lambda message: self.end_with(peerq.Batch([message]), KeyError()),
+                    lambda message: peerq.Batch([message]).nack(),
                     lambda message: self.jobs.settle(message.receipt, "fail"), fail_in_transaction,
                     peerq.Message.nack]
         self.service.queue("jobs", retry_base=0)

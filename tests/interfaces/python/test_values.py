@@ -94,6 +94,48 @@ class Many(JobsCase):
         self.assertEqual(orders.statistics().sent, 551)
 
 
+class EndlessArguments(JobsCase):
+    def endless(self, item):
+        yield from [item] * 1_001
+        self.fail("the call has read on after the 1,001st item")
+
+    def test_a_batch_is_refused_at_its_first_message_too_many(self):
+        topic = self.service.topic("news")
+        topic.subscribe(self.jobs)
+        calls = [self.jobs.send_batch, lambda bodies: asyncio.run(self.jobs.send_batch_async(bodies)),
+                 topic.publish_batch, lambda bodies: asyncio.run(topic.publish_batch_async(bodies))]
+        for number, call in enumerate(calls):
+            with self.subTest(number):
+                self.assertRaisesRegex(peerq.BatchTooLarge, "more than 1,000", call, self.endless("a"))
+                self.assertEqual(self.jobs.purge(), 0)
+                self.assertEqual(len(call(iter(["a"] * 1_000))), 1_000)
+                self.assertEqual(self.jobs.purge(), 1_000)
+
+    def test_so_is_a_batch_of_received_messages(self):
+        self.jobs.send("a")
+        message = self.jobs.receive()
+        self.assertRaises(peerq.BatchTooLarge, peerq.Batch, self.endless(message))
+        self.assertEqual(len(peerq.Batch([message] * 1_000)), 1_000)
+
+    def test_so_are_the_other_lists_that_have_a_limit(self):
+        service, address, path = self.service, "tcp://127.0.0.1:1", self.directory / "new"
+        cases = [("subjects", "a", lambda each: service.topic("news").subscribe("mail", each)),
+                 ("causes", "rejected", lambda each: self.jobs.redrive(causes=each)),
+                 ("queues", self.jobs, service.receive_from),
+                 ("addresses", address, peerq.connect),
+                 ("peers", address, lambda each: peerq.open_peer(path, address=address, peers=each)),
+                 ("hosts", "127.0.0.1", lambda each: peerq.create_cluster_credentials(path, each))]
+        for name, item, call in cases:
+            with self.subTest(name):
+                self.assertRaisesRegex(peerq.InvalidArgument, f"^{name} has more", call, self.endless(item))
+        self.assertEqual((service.list_queues(), path.exists()), (["jobs"], False))
+
+    def test_ids_have_no_limit(self):
+        sent = self.jobs.send("a")
+        self.assertEqual([call(iter([sent] * 1_001)) for call in (self.jobs.kick, self.jobs.retry_now)],
+                         [0, 0])
+
+
 class WrongArguments(Case):
     def test_each_is_named_and_nothing_is_sent(self):
         service = self.open()

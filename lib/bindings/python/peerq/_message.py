@@ -5,7 +5,6 @@ from __future__ import annotations
 import abc
 import collections
 import contextlib
-import operator
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from ctypes import byref, c_size_t, c_void_p, create_string_buffer, string_at
@@ -13,11 +12,11 @@ from datetime import datetime, timedelta, timezone
 
 from . import _lazy as views
 from ._call import Call, Shutdown, awaitable, blocking, interruptibly, item_error, quick_wait_ms
-from ._errors import Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown, check_batch, not_hiding
+from ._errors import (BatchTooLarge, Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown,
+                      check_batch, not_hiding)
 from ._json import decode_json
 from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
-from ._options import Body, Duration, Option, make_options, to_bytes
-from ._progress import BODY, FIELD, UNREAD, Progress, next_moment
+from ._options import Body, Duration, Option, iterate_limited, make_options, to_bytes
 from ._record import Record
 from ._results import BorrowedMessage, Outcomes, ReceivedMessages, take_handle
 from ._text import text_of
@@ -136,9 +135,11 @@ class Leased(abc.ABC):
         return Call.start(read, library.peerq_settle_start, pointers, len(messages), ACTIONS[action],
                           make_options(options))
 
-    def _ack(self) -> Call[None]:
-        """Deletes the message. Raises StaleReceipt if it has been delivered again."""
-        return self._settle("ack")
+    def _ack_outside_transactions(self, messages: list[Message]) -> Call[None]:
+        """A message that is deleted before its transaction commits would lose that transaction's sends."""
+        for message in messages:
+            message._left_to_transaction = message._transaction() is not None
+        return self._settle_only([each for each in messages if not each._left_to_transaction], "ack", {})
 
     def _nack(self, *, delay: Duration | None = None, reason: str | None = None) -> Call[None]:
         """Returns the message and counts the attempt. `delay` defaults to the queue's retry policy."""
@@ -162,7 +163,6 @@ class Leased(abc.ABC):
         """Makes the lease end `duration` from now. Raises LeaseExpired if it has already ended."""
         return self._settle("extend", visibility_timeout=duration)
 
-    ack_async = awaitable(_ack)
     nack = blocking(_nack)
     nack_async = awaitable(_nack)
     release = blocking(_release)
@@ -173,56 +173,6 @@ class Leased(abc.ABC):
     reject_async = awaitable(_reject)
     extend = blocking(_extend)
     extend_async = awaitable(_extend)
-
-    def _leave(self, exception: BaseException | None) -> Call[None]:
-        messages = [each for each in self._messages() if not (each._settled or each._is_left_to_worker())]
-        if exception is None:
-            for message in messages:
-                message._left_to_transaction = message._transaction() is not None
-            return self._settle_only([each for each in messages if not each._left_to_transaction], "ack", {})
-        end = failure_of(exception, self._shutdown().has_begun)
-        if len(messages) == 1 and (job := messages[0]._job):  # Its worker logs the failure.
-            job.block_exception = exception
-            end["quiet"] = True
-        return self._settle_only(messages, "fail", end)
-
-    def _shutdown(self) -> Shutdown:
-        messages = self._messages()
-        return messages[0]._consumer_shutdown if messages else _NO_SHUTDOWN
-
-    def _leave_to_lease(self, error: Error, exception: BaseException | None) -> None:
-        """Raises the error that ended a block, unless it would hide `exception` or disturb a shutdown."""
-        if exception is None and not (self._shutdown().has_begun and isinstance(error, OutcomeUnknown)):
-            raise error._copy() from None
-        if not isinstance(error, Forked) and not all(each._was_cancelled() for each in self._messages()):
-            warn("a message was not settled, and may be delivered again when its lease ends: %s", error)
-
-    def _leave_quick(self, exception: BaseException | None, wait_ms: int, later: bool) -> Call[None] | None:
-        """Returns None if a message was acked within `wait_ms`, or its ack was left for `later`."""
-        return self._leave(exception)
-
-    def _end_block(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
-        try:
-            if call := self._leave_quick(exception, quick_wait_ms(), may_ack_later):
-                with self._shutdown().limiting(call):
-                    call.wait()
-        except Error as error:
-            self._leave_to_lease(error, exception)
-
-    async def _end_block_async(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
-        try:
-            async with turns_of(Leased._leave):
-                if call := self._leave_quick(exception, 0, may_ack_later):
-                    with self._shutdown().limiting(call):
-                        await call.wait_async()
-        except Error as error:
-            self._leave_to_lease(error, exception)
-
-    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        self._end_block(exception)
-
-    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        await self._end_block_async(exception)
 
 
 class Message(Leased):
@@ -243,10 +193,6 @@ class Message(Leased):
     _is_forwarded = False
     # Its `with` block or its settlement has begun, or its receipt was taken, so `close` must leave it alone.
     _is_handed_over = False
-    # How deeply the program has read it, when it last did so, and the batch that hears of each read.
-    _depth = UNREAD
-    _read_at = 0
-    _progress: Progress | None = None
     # The messages of its receive, in order.
     _siblings: Sequence[weakref.ref[Message]] = ()
     _has_parked_group = False
@@ -259,7 +205,7 @@ class Message(Leased):
         self._unattended: Marks = []
         # Returns the open transaction that will ack the message, or None.
         self._transaction: Callable[[], object] = _no_referent
-        # Its `with` block has ended, so that transaction must return it if it fails.
+        # Its `with` block or its batch has left the ack to that transaction, which returns it on failure.
         self._left_to_transaction = False
         # Returns the native consumer of the loop that received the message, or None after that loop.
         self._loop: Callable[[], Handle | None] = _no_referent
@@ -303,6 +249,12 @@ class Message(Leased):
         if call := self._ack_quick(quick_wait_ms()):
             call.wait()
 
+    def _ack(self) -> Call[None]:
+        """The asynchronous form of `ack`."""
+        return self._settle("ack")
+
+    ack_async = awaitable(_ack)
+
     def _done(self, result: Body = b"", *, attributes: Mapping[str, Body] | None = None) -> Call[None]:
         """Deletes the message, and passes the result to whoever waits in `Queue.request` or `outcome`."""
         return self._settle("done", result=to_bytes(result, "the result"), attributes=attributes)
@@ -335,9 +287,52 @@ class Message(Leased):
     async def __aenter__(self) -> Message:
         return self.__enter__()
 
+    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        self._end_block(exception)
+
+    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        await self._end_block_async(exception)
+
+    def _end_block(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
+        try:
+            if call := self._leave_quick(exception, quick_wait_ms(), may_ack_later):
+                with self._consumer_shutdown.limiting(call):
+                    call.wait()
+        except Error as error:
+            self._leave_to_lease(error, exception)
+
+    async def _end_block_async(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
+        try:
+            async with turns_of(Message._leave):
+                if call := self._leave_quick(exception, 0, may_ack_later):
+                    with self._consumer_shutdown.limiting(call):
+                        await call.wait_async()
+        except Error as error:
+            self._leave_to_lease(error, exception)
+
     def _leave_quick(self, exception: BaseException | None, wait_ms: int, later: bool) -> Call[None] | None:
+        """Returns None if the message was acked within `wait_ms`, or its ack was left for `later`."""
         is_plain = exception is None and self._needs_plain_ack()
         return self._ack_quick(wait_ms, later) if is_plain else self._leave(exception)
+
+    def _leave(self, exception: BaseException | None) -> Call[None]:
+        if self._settled or self._is_left_to_worker():
+            return Call.finished(None)
+        if exception is None:
+            return self._ack_outside_transactions([self])
+        end = failure_of(exception, self._consumer_shutdown.has_begun)
+        if job := self._job:  # Its worker logs the failure.
+            job.block_exception = exception
+            end["quiet"] = True
+        return self._settle_only([self], "fail", end)
+
+    def _leave_to_lease(self, error: Error, exception: BaseException | None) -> None:
+        """Raises the error that ended a block, unless it would hide `exception` or disturb a shutdown."""
+        is_stopping = self._consumer_shutdown.has_begun
+        if exception is None and not (is_stopping and isinstance(error, OutcomeUnknown)):
+            raise error._copy() from None
+        if not isinstance(error, Forked) and not self._was_cancelled():
+            warn("a message was not settled, and may be delivered again when its lease ends: %s", error)
 
     def _needs_plain_ack(self) -> bool:
         return not (self._settled or self._job) and self._transaction() is None
@@ -370,7 +365,7 @@ class Message(Leased):
             raise errors[0]._copy()
 
     def _note_parked_group(self) -> None:
-        """The later messages of the group have returned, so no `with` block may delete them."""
+        """The later messages of the group have returned, so no `with` block or batch may delete them."""
         def group_of(message: Message) -> tuple[str, str]:
             return message._lookup(b"queue"), message._lookup(b"group_id")
 
@@ -381,17 +376,6 @@ class Message(Leased):
             if is_later and message is not None and group_of(message) == group_of(self):
                 message._has_parked_group = message._settled = True
             is_later |= message is self
-
-    def _note_read(self, depth: int) -> None:
-        if self._depth <= depth:
-            self._depth, self._read_at = depth, next_moment()
-        if self._progress is not None:
-            self._progress.read(depth)
-
-    def _field(self, name: bytes) -> str:
-        """For the program's reads."""
-        self._note_read(FIELD)
-        return self._lookup(name)
 
     def _lookup(self, name: bytes) -> str:
         handle = self._handle
@@ -404,7 +388,6 @@ class Message(Leased):
 
     @property
     def body(self) -> bytes:
-        self._note_read(BODY)
         return self._body
 
     def json(self) -> Any:
@@ -426,80 +409,80 @@ class Message(Leased):
 
     @property
     def attribute_bytes(self) -> dict[str, bytes]:
-        self._note_read(FIELD)
         handle = self._handle
         return dict(record_items(library.peerq_message_attributes(handle)))
 
     @property
     def id(self) -> str:
-        return self._field(b"id")
+        return self._lookup(b"id")
 
     @property
     def receipt(self) -> str:
         """A token for `Queue.settle`, which works later or in another process."""
         self._unattended.clear()
         self._is_handed_over = True
-        return self._field(b"receipt")
+        return self._lookup(b"receipt")
 
     @property
     def queue_name(self) -> str:
-        return self._field(b"queue")
+        return self._lookup(b"queue")
 
     @property
     def receive_count(self) -> int:
         """The attempts that count towards max_receives: 1 on the first delivery."""
-        return int(self._field(b"receive_count"))
+        return int(self._lookup(b"receive_count"))
 
     @property
     def attempt(self) -> int:
         """The number of this lease. It rises with every lease of the message, so it is a fencing token."""
-        return int(self._field(b"attempt"))
+        return int(self._lookup(b"attempt"))
 
     @property
     def priority(self) -> int:
-        return int(self._field(b"priority"))
+        return int(self._lookup(b"priority"))
 
     @property
     def sent_at(self) -> datetime:
-        return datetime.fromtimestamp(int(self._field(b"sent_at_ms")) / 1_000, timezone.utc)
+        return datetime.fromtimestamp(int(self._lookup(b"sent_at_ms")) / 1_000, timezone.utc)
 
     @property
     def group_id(self) -> str | None:
-        return self._field(b"group_id") or None
+        return self._lookup(b"group_id") or None
 
     @property
     def reply_to(self) -> str | None:
-        return self._field(b"reply_to") or None
+        return self._lookup(b"reply_to") or None
 
     @property
     def correlation_id(self) -> str | None:
-        return self._field(b"correlation_id") or None
+        return self._lookup(b"correlation_id") or None
 
     @property
     def subject(self) -> str | None:
         """The subject with which the message was published."""
-        return self._field(b"subject") or None
+        return self._lookup(b"subject") or None
 
     @property
     def last_error(self) -> str | None:
         """The last reason given by a nack or a reject."""
-        return self._field(b"last_error") or None
+        return self._lookup(b"last_error") or None
 
     @property
     def source_queue(self) -> str | None:
         """The queue that dead-lettered the message."""
-        return self._field(b"source_queue") or None
+        return self._lookup(b"source_queue") or None
 
     @property
     def failure_cause(self) -> str | None:
         """Why it was dead-lettered: attempts, rejected, time_to_live, retention or overflow."""
-        return self._field(b"failure_cause") or None
+        return self._lookup(b"failure_cause") or None
 
     @property
     def group_parked(self) -> bool:
         """Whether its reject, or that of an earlier message of its batch, has parked its FIFO group.
 
-        The later messages are then no longer leased, so do not process them. No `with` block deletes them.
+        The later messages are then no longer leased, so do not process them. Neither a `with` block nor a
+        call on the batch deletes them.
         """
         return self._has_parked_group
 
@@ -517,7 +500,6 @@ class Message(Leased):
     @property
     def failure(self) -> views.Failure:
         """All that is known of the message's failures, including their history."""
-        self._note_read(FIELD)
         handle = self._handle
         return views.read_failure(Record(library.peerq_message_fields(handle), handle))
 
@@ -527,17 +509,15 @@ class Message(Leased):
         return timedelta(milliseconds=max(library.peerq_message_lease_left_ms(self._handle), 0))
 
 
-_DOUBTFUL_RELEASE = ("the last loop over a batch ended early, so the messages that it did not reach were "
-                     "released, although their bodies had been read; if they are done, call batch.ack() "
-                     "within the block, and if not, batch[n:].release()")
+_NO_BLOCK = ("a Batch cannot be used in a `with` statement, which would not know which messages were "
+             "processed; use `with message:` for each one, or call batch.ack() after the work, and "
+             "batch.nack() or batch.release() for the messages that are left")
 
 
 class Batch(Leased, Sequence[Message]):
-    """Up to 1,000 messages of one queue, which are settled together, also by `with`.
+    """Up to 1,000 messages of one queue. Settle each of them, or make one call on the batch or a slice of it.
 
-    If a loop has ended early, the end of a `with` block releases the messages that it did not get to. After
-    a copy or indexes, those are the messages that were not read, or whose body was not although another's
-    was. To decide yourself, settle the messages within the block.
+    A batch is no context manager: `with batch:` releases the messages and raises TypeError.
 
     Calls skip the messages that are already settled. If one fails for some of the others, it raises
     BatchError, whose `results` has an item for each message that was not skipped.
@@ -547,10 +527,7 @@ class Batch(Leased, Sequence[Message]):
     """
 
     def __init__(self, messages: Iterable[Message] = ()) -> None:
-        self._items = list(messages)
-        self._progress = Progress()
-        # In a slice, they refer to the whole batch.
-        self._positions = range(len(self._items))
+        self._items = list(iterate_limited(messages, "messages", BatchTooLarge))
         if any(getattr(message, "_is_forwarded", False) for message in self._items):
             raise NotSupported("a message of `python -m peerq work` cannot join a Batch; settle it by itself")
 
@@ -561,7 +538,12 @@ class Batch(Leased, Sequence[Message]):
         if any(errors):
             check_batch(errors)
 
-    ack = blocking(Leased._ack)
+    def _ack(self) -> Call[None]:
+        """Deletes the unsettled messages, except those that an open transaction is going to delete."""
+        return self._ack_outside_transactions(self._messages())
+
+    ack = blocking(_ack)
+    ack_async = awaitable(_ack)
 
     def __repr__(self) -> str:
         return f"peerq.Batch({self._items!r})"
@@ -570,67 +552,24 @@ class Batch(Leased, Sequence[Message]):
         return len(self._items)
 
     def __iter__(self) -> Iterator[Message]:
-        return self._progress.loop(self._items, self._positions)
+        return iter(self._items)
 
-    def __reversed__(self) -> Iterator[Message]:
-        return self._progress.loop(self._items[::-1], self._positions[::-1])
+    if not TYPE_CHECKING:  # A type checker then reports the statement.
+        def __enter__(self):
+            with contextlib.suppress(Error):  # The messages then return when their leases end.
+                self.release()
+            raise TypeError(_NO_BLOCK)
 
-    def __contains__(self, value: object) -> bool:
-        return value in self._items
+        async def __aenter__(self):
+            with contextlib.suppress(Error):
+                await self.release_async()
+            raise TypeError(_NO_BLOCK)
 
-    def __enter__(self) -> Batch:
-        for message in self._messages():
-            message._unattended.clear()
-            message._progress = self._progress
-        return self
+        def __exit__(self, *_):
+            """Python looks for it before it calls `__enter__`."""
 
-    async def __aenter__(self) -> Batch:
-        return self.__enter__()
-
-    def _set_aside_unreached(self, exception: BaseException | None) -> list[Message]:
-        """Returns the messages that the block must release, and keeps it from settling them otherwise."""
-        at = dict(zip(self._positions, self._items))
-        depths = {position: message._depth for position, message in at.items()}
-        read_at = {position: message._read_at for position, message in at.items()}
-        done = self._progress.judge(depths, read_at, has_failed=exception is not None)
-        # If no message took the blame for an exception, the batch would be retried without a pause.
-        if exception is not None and done.isdisjoint(at):
-            return []
-        unreached = [each for position, each in at.items() if position not in done
-                     and not (each._settled or each._job) and each._transaction() is None]
-        for message in unreached:
-            message._settled = True
-        if exception is None and any(message._depth == BODY for message in unreached):
-            warn(_DOUBTFUL_RELEASE)
-        return unreached
-
-    def _release_unreached(self, unreached: list[Message]) -> Call[None]:
-        """It comes last, because in a FIFO queue it also returns the later messages of their groups.
-
-        Nobody needs to hear if it fails, because the messages then return when their leases end.
-        """
-        with contextlib.suppress(Error):
-            return self._settle_only(unreached, "fail", {"cause": "stopped"})
-        return Call.finished(None)
-
-    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        unreached = self._set_aside_unreached(exception)
-        try:
-            super().__exit__(kind, exception, traceback)
-        finally:
-            release = self._release_unreached(unreached)
-        with contextlib.suppress(Error):
-            release.wait()
-
-    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        unreached = self._set_aside_unreached(exception)
-        try:
-            await super().__aexit__(kind, exception, traceback)
-        finally:
-            release = self._release_unreached(unreached)
-        with contextlib.suppress(Error):
-            async with turns_of(Leased._leave):
-                await release.wait_async()
+        async def __aexit__(self, *_):
+            """Python looks for it before it calls `__aenter__`."""
 
     if TYPE_CHECKING:
         @overload
@@ -642,13 +581,7 @@ class Batch(Leased, Sequence[Message]):
             ...
 
     def __getitem__(self, index: int | slice) -> Message | Batch:
-        if not isinstance(index, slice):
-            message = self._items[index]
-            self._progress.index(self._positions[index], is_from_end=operator.index(index) < 0)
-            return message
-        part = Batch(self._items[index])
-        part._progress, part._positions = self._progress, self._positions[index]
-        return part
+        return Batch(self._items[index]) if isinstance(index, slice) else self._items[index]
 
 
 def _take_one(results: Handle, index: int) -> Message:
@@ -701,15 +634,14 @@ def take_messages(results: Handle, origin: object, keep_alive: bool = False) -> 
         batch._items = [_take_one(results, index) for index in range(count)]
     else:
         batch._items = _borrow_all(results, count)
-    batch._positions = range(count)
     siblings = [weakref.ref(message) for message in batch._items]
     for message in batch._items:
-        message._origin, message._progress, message._siblings = origin, batch._progress, siblings
+        message._origin, message._siblings = origin, siblings
     return batch
 
 
 def take_message(results: Handle, origin: object = None) -> Message | None:
-    return next(iter(take_messages(results, origin)._items), None)
+    return next(iter(take_messages(results, origin)), None)
 
 
 def give_back(message: Handle | BorrowedMessage, end: Mapping[str, object] = UNSTARTED) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 
 from .._errors import Error
 from .._management import QueueManagement
-from .._message import Leased, Message
+from .._message import Message
 from .._turns import turns_of
 from .job import INTERRUPTED, Handler, Job, check_handler
 from .worker import EMPTY_PAUSE_SECONDS, Settings, Worker, log_if_given_up
@@ -60,7 +60,7 @@ class TaskWorker(Worker):
         self._needs_thread = not inspect.iscoroutinefunction(handler)
         self._idle_threads: list[_HandlerThread] = []
         # `turns_of` caches these weakly, so keep them alive. Otherwise every job would create them again.
-        self._turns = [turns_of(self._consumer._shutdown), turns_of(Leased._leave)]
+        self._turns = [turns_of(self._consumer._shutdown), turns_of(Message._leave)]
 
     async def run(self) -> None:
         stopper = asyncio.create_task(self._stop_at_event())
@@ -191,7 +191,7 @@ class TaskWorker(Worker):
             if failure is None:
                 await message._end_block_async(None, may_ack_later=True)
             else:
-                async with turns_of(Leased._leave):
+                async with turns_of(Message._leave):
                     with self._failing(message, failure) as call:
                         await call.wait_async()
         except Error as error:
