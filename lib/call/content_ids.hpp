@@ -9,16 +9,19 @@
 
 namespace peerq::node {
 
-/// The digest of a message's subject and body. Without a subject it is that of the body alone, as in stored
-/// ids. The subject of an SQS message does not count, because SQS compares only bodies.
+/// The digest of a message's group, subject and body. Stored ids fix the form without a group, and that
+/// without either. SQS compares only bodies.
 inline port::Digest::Value content_digest(const port::Digest& digest, const engine::SendItem& item,
                                           std::string_view subject, Bytes body) {
   const port::Digest::Value of_body = digest.of(body);
-  if (subject.empty() || item.sqs_rules) return of_body;
-  const port::Digest::Value of_subject = digest.of(as_bytes(subject));
-  std::array<std::byte, 2 * sizeof(port::Digest::Value)> both{};
-  std::ranges::copy(of_body, std::ranges::copy(of_subject, both.begin()).out);
-  return digest.of(both);
+  if (item.sqs_rules || (subject.empty() && item.group_id.empty())) return of_body;
+  // An empty subject keeps its place, so that a group is never taken for a subject of the same name.
+  std::array<std::byte, 3 * sizeof(port::Digest::Value)> parts{};
+  auto end = parts.begin();
+  if (!item.group_id.empty()) end = std::ranges::copy(digest.of(item.group_id), end).out;
+  end = std::ranges::copy(digest.of(as_bytes(subject)), end).out;
+  end = std::ranges::copy(of_body, end).out;
+  return digest.of(Bytes(parts.begin(), end));
 }
 
 /// If the queue deduplicates by content and a message has no deduplication id, sets the id to the digest of

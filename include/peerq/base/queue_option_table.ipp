@@ -196,7 +196,7 @@ constexpr QueueOption queue_option_rows[] = {
      .field = PEERQ_OPTION_FIELD(content_based_deduplication),
      .values = {OptionUnit::toggle, 0, 1},
      .topic = OptionTopic::deduplication,
-     .help = "Use a hash of subject and body if a message has no deduplication id (off by default)",
+     .help = "Use a hash of group, subject and body as a missing deduplication id (off by default)",
      // It decides which part gets a message.
      .change = OptionChange::fixed_on_several_shards},
     {.name = "windows",

@@ -219,7 +219,7 @@ struct QueueOptions {
   Milliseconds deduplication_window{limits::deduplication_window_default};
   /// Where deduplication ids are compared. Only `spread_queue` changes it.
   DeduplicationScope deduplication_scope = DeduplicationScope::queue;
-  /// Gives a send without a deduplication id a BLAKE2b-256 hash of its subject and body as its id.
+  /// Gives a send without a deduplication id a BLAKE2b-256 hash of its group, subject and body as its id.
   /// In the mode `window`, it needs a `deduplication_window` above 0.
   bool content_based_deduplication = false;
 

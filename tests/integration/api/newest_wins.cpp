@@ -203,6 +203,33 @@ TEST_CASE("S17 equal bodies with different subjects are no duplicates", "[api]")
   CHECK(queue.statistics().value().ready == 3);
 }
 
+TEST_CASE("S17 equal bodies in different groups are no duplicates", "[api]") {
+  const Way way = each_way();
+  const auto mode = GENERATE(DeduplicationMode::window, DeduplicationMode::keep_last);
+  Screen screen;
+  const Queue queue = screen.subscribe({.content_based_deduplication = true, .deduplication_mode = mode});
+  const std::vector<SendOptions> distinct{{},
+                                          {.group_id = "ada"},
+                                          {.group_id = "bob"},
+                                          {.subject = "ada"},
+                                          {.group_id = "ada", .subject = "ada"}};
+  for (const SendOptions& options : distinct) send_by(way, screen, queue, options);
+  CHECK(queue.statistics().value().ready == distinct.size());
+  for (const SendOptions& options : distinct) queue.send("job", options).value();
+  CHECK(queue.statistics().value().ready == distinct.size());
+}
+
+TEST_CASE("S17 a message without a group keeps the id that earlier releases gave it", "[api]") {
+  Screen screen;
+  const Queue queue = screen.subscribe({.content_based_deduplication = true});
+  const std::string of_subject_and_body(
+      "\xb7\x31\x98\x03\xd0\xce\x12\x21\x7d\xc0\xdc\xec\xbc\x1f\xf5\x26"
+      "\xd7\xc0\x44\x0d\x50\x6a\x23\x22\x93\x1e\x33\xe2\x9c\x49\x8d\x27",
+      32);
+  queue.send("first", {.deduplication_id = of_subject_and_body}).value();
+  CHECK(queue.send("job", {.subject = "paid"}).value().deduplicated);
+}
+
 TEST_CASE("S17 without a subject, and for SQS, the id is the hash of the body alone", "[api]") {
   Screen screen;
   const Queue queue = screen.subscribe({.content_based_deduplication = true});
@@ -213,7 +240,7 @@ TEST_CASE("S17 without a subject, and for SQS, the id is the hash of the body al
   const Sent first = queue.send("first", {.deduplication_id = blake2b_of_job}).value();
   CHECK(queue.send("job").value().id == first.id);
   CHECK(screen.topic.publish("job").value().deduplicated);
-  CHECK(with_sqs_rules(queue).send("job", {.subject = "paid"}).value().id == first.id);
+  CHECK(with_sqs_rules(queue).send("job", {.group_id = "ada", .subject = "paid"}).value().id == first.id);
   CHECK_FALSE(queue.send("job", {.subject = "paid"}).value().deduplicated);
 }
 

@@ -99,6 +99,8 @@ bool run_command(const std::vector<std::string>& words) {
     peerq::Client client = connect_as_admin({words.begin() + 2, words.end()});
     populate(client, words[1]);
     print_listing(client, words[1]);
+    // `print_behaviour` repeats this message. That of `populate` has a group, which counts from 0.7.0 on.
+    client.open_queue(words[1] + "by_content").value().send("message 0").value();
     print_behaviour(client, words[1]);
     client.close().value();
   } else if (words.size() >= 3 && words[0] == "load") {
