@@ -130,6 +130,14 @@ Result<std::uint64_t> read_whole(std::string_view text, std::span<const Unit> un
   return product->whole;
 }
 
+/// A port has at least three digits here, so that a name may end in a time of day, or in a small number.
+bool ends_in_port(std::string_view name) {
+  const std::size_t colon = name.find_last_not_of("0123456789");
+  if (colon == name.npos || name[colon] != ':') return false;
+  const std::size_t digits = name.size() - colon - 1;
+  return digits >= 3 && digits <= 5;
+}
+
 }  // namespace
 
 std::string folded(std::string_view text) {
@@ -238,13 +246,17 @@ Result<std::size_t> read_word(std::string_view text, const std::vector<std::stri
 
 Result<std::string> read_path(std::string_view text) {
   const std::string_view first = text.substr(0, text.find('/'));
-  const bool is_address = first.ends_with(':') && first != text;
+  const bool has_scheme = first.ends_with(':') && first != text;
+  const bool has_port = ends_in_port(first);
   std::error_code unused;
-  if ((!is_address && !first.starts_with('~')) || std::filesystem::exists(text, unused))
+  if ((!has_scheme && !has_port && !first.starts_with('~')) || std::filesystem::exists(text, unused))
     return std::string(text);
-  if (is_address) {
-    return unreadable(std::string(first) + "//...",
-                      "is an address, not a local path; to reach a server, use connect or --server");
+  constexpr std::string_view problem =
+      "is an address, not a local path; to reach a server, use connect or --server";
+  if (has_scheme) return unreadable(std::string(first) + "//...", problem);
+  if (has_port) {
+    const std::string_view without_login = first.substr(first.rfind('@') + 1);
+    return unreadable(without_login, fmt::format("{}; for a path of this name, begin it with ./", problem));
   }
   if (first != "~") return unreadable(text, "names another user's home directory; write the full path");
   const char* const home = std::getenv("HOME");

@@ -66,7 +66,8 @@ PEERQ_API std::string size_text(std::uint64_t bytes);
 PEERQ_API std::string folded(std::string_view text);
 
 /// Reads the path of a file or directory. A leading `~` is the home directory, and an address such as
-/// `tls://host` is refused. A path that exists as it is written is kept, because it may hold data.
+/// `tls://host` or `host:7400` is refused. A path that exists as it is written is kept, because it may hold
+/// data.
 PEERQ_API Result<std::string> read_path(std::string_view text);
 
 /// The error of a reader: "'TEXT' PROBLEM".

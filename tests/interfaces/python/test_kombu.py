@@ -104,7 +104,8 @@ class Urls(KombuCase):
     def test_paths(self):
         self.enter_directory()
         paths = {"My Jobs.peerq": "My Jobs.peerq", f"{self.directory}/A@b#1": "A@b#1", "~/Home": "Home",
-                 "./a%20b%3F?call_timeout=2m": "a b?"}
+                 "./a%20b%3F?call_timeout=2m": "a b?", "localhost.peerq/": "localhost.peerq", "old//": "old"}
+        peerq.open("old").close()
         for given, path in paths.items():
             with self.subTest(given), mock.patch.dict(os.environ, HOME=str(self.directory)):
                 connection = self.connect(f"peerq://{given}")
@@ -158,6 +159,8 @@ class Urls(KombuCase):
         for url, named in [("peerq://", "directory"), ("peerq://localhost:7400", "tls://"),
                            ("peerq://ann:secret@localhost", "tls://"), ("peerq://a;peerq://b", "several"),
                            ("redis://:secret@localhost", "peerq://"), ("tls://ann:secret?@localhost", "%3F"),
+                           ("peerq://localhost//", "tls://"), ("peerq://localhost/0", "tls://"),
+                           ("peerq://guest@rabbit//", "tls://"), ("peerq://10.0.0.1", "tls://"),
                            ("peerq://data?colour=red", "colour"),
                            ("peerq://data?visibility_timeout=soon", "visibility_timeout")]:
             with self.subTest(url):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import time
 import weakref
 from collections.abc import Callable, Iterable, Mapping
@@ -270,7 +271,7 @@ def _absolute(path: Path, what: str) -> str:
     if not text:
         raise InvalidArgument(f"{what} is an empty path")
     if not os.path.lexists(text):  # A folder that is really named "~" may hold messages.
-        if text.partition("/")[0].endswith(":") and "/" in text:
+        if re.match(r"[^/]*:(/|[0-9]{3,5}(/|$))", text):
             return text  # The library must still be able to see that it is an address.
         text = os.path.expanduser(text)
     return text if os.path.isabs(text) else os.path.join(os.getcwd(), text)

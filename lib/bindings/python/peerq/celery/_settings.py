@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 from collections.abc import Mapping
@@ -20,6 +21,9 @@ _SERVER = re.compile(r"(?:peerq\+|peerq://)?(tcp|tls|shm)://(.*)", re.I | re.S)
 _DIRECTORY = re.compile(r"peerq://(.*)", re.I | re.S)
 # A port or a login, where the name of a directory should begin.
 _HOST = re.compile(r"[^/]*:(\d+(/|$)|.*@)")
+# A host without a port, or any name before RabbitMQ's virtual host. A folder may have such a name.
+_BARE_HOST = re.compile(r"([^/]*@)?(localhost|\d+(\.\d+){3}|\[[\da-f:]+\])(/|$)"
+                        r"|[^/]+(?<![.~])/(/|%2f)$", re.I)
 # kombu itself reads these options, or they ask for what this transport always does.
 _KOMBU_OPTIONS = frozenset("""callback confirm_publish connect_retries_timeout errback interval_max
     interval_start interval_step max_retries on_revive polling_interval retry_errors retry_policy""".split())
@@ -37,6 +41,13 @@ def _own_options(connection: Any) -> dict[str, Any]:
     """kombu adds the retry policy of each send to the connection's options."""
     options = dict(connection.transport_options)
     return {name: value for name, value in options.items() if name not in _KOMBU_OPTIONS}
+
+
+def _is_address(directory: str) -> bool:
+    """A folder that exists may hold tasks, so it counts as a directory if its name can be one."""
+    if "://" in directory or _HOST.match(directory):
+        return True
+    return _BARE_HOST.match(directory) is not None and not os.path.lexists(unquote(directory))
 
 
 def is_pool_child() -> bool:
@@ -123,7 +134,7 @@ class Settings:
             self._read_server(server[1].lower(), server[2])
             return
         directory = _DIRECTORY.fullmatch(place)
-        if directory is None or "://" in directory[1] or _HOST.match(directory[1]):
+        if directory is None or _is_address(directory[1]):
             raise InvalidArgument(f"the broker URL {hide_password(url)!r} must be peerq://DIRECTORY, or the "
                                   "address of a server, such as tls://HOST:PORT or tcp://HOST:PORT")
         self._directory = _absolute(unquote(directory[1]), "the directory of the broker URL")
