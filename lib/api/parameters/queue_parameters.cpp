@@ -194,8 +194,10 @@ Result<void> QueueParameter::read(std::string_view label, std::string_view text,
                                   QueueOptions& options) const {
   const OptionValues& values = option->values;
   if (values.unit == OptionUnit::queue_name) {
-    if (text.empty() && !values.zero_is_none)
-      return Error(errc::invalid_argument, fmt::format("{} needs the name of a queue", label));
+    if (text.empty()) {
+      return Error(errc::invalid_argument, fmt::format("{} needs the name of a queue{}", label,
+                                                       values.zero_is_none ? ", or none" : ""));
+    }
     option->field.set_name(options, values.zero_is_none && is_none(text) ? std::string_view() : text);
   } else if (values.unit == OptionUnit::weights) {
     const auto weights = read_weights(values, label, text);

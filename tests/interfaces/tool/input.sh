@@ -137,7 +137,11 @@ saved_text() {
   serve "shm://$work/socket"
   umask 077
   expect 0 '' "$tool" queue create jobs
-  printf 'a\rb\351\r' | "$tool" send jobs >sent 2>&1
+  printf 'a\rb\r' >returns
+  send_returns() { "$tool" send jobs <returns; }
+  expect 2 'sent 0, then .*line 1 has a carriage return without a line feed' send_returns
+  expect 0 'sent 1' "$tool" send jobs --file returns
+  printf 'a\rb\351\r\n' | "$tool" send jobs >sent 2>&1
   expect 0 'warning: the input became one message' cat sent
   "$tool" export >export
   printf '# a comment\nmax-disk = 1GB\n' >conf

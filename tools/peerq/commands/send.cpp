@@ -1,8 +1,8 @@
 // peerq send and peerq publish.
 //
-// A line is sent without its LF or CRLF, and without a byte-order mark. A CR alone ends no line, so the
-// command warns if the input becomes a single message that contains one. With --json, publish prints the
-// number of `queues` for each message.
+// A line is sent without its LF or CRLF, and without a byte-order mark. A CR alone ends no line: it is
+// part of the body if an LF ends that line, and is refused otherwise. With --json, publish prints the number
+// of `queues` for each message.
 
 #include "tools/peerq/commands/send.hpp"
 

@@ -214,6 +214,13 @@ Result<std::optional<std::string>> LineReader::next(const std::function<void()>&
     if (const auto problem = options_.is_binary ? "" : detail::text_file_problem(line, number_);
         !problem.empty())
       return Error(errc::invalid_argument, name_ + ": " + problem);
+    if (feed == std::string::npos && line.contains('\r')) {
+      return Error(
+          errc::invalid_argument,
+          fmt::format("{}: line {} has a carriage return without a line feed; end each line with LF or "
+                      "CRLF",
+                      name_, number_));
+    }
     if (!line.empty() || options_.keep_empty) return std::optional<std::string>(line);
   }
 }

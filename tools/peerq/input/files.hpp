@@ -14,7 +14,8 @@ namespace peerq::tool {
 struct LineOptions {
   /// Otherwise empty lines are skipped, but counted.
   bool keep_empty = false;
-  /// A line may have any bytes. Otherwise it must pass `text_file_problem`.
+  /// A line may have any bytes, except that one with a CR inside must end in LF: a file whose lines end in CR
+  /// would become one line. Otherwise a line must pass `text_file_problem`.
   bool is_binary = false;
 };
 
