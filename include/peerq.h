@@ -644,10 +644,10 @@ int peerq_list_topics(peerq_service* service, const peerq_options* options, peer
 /** The subscribed queues and their messages stay. */
 int peerq_delete_topic(peerq_service* service, const char* name, peerq_error** error);
 /** Declares the queue `name` as peerq_declare_queue does, and subscribes it. Set the option `subjects` once
- * for each prefix, because a comma does not separate them. Without one, the queue gets every message. A call
- * that would take a subject from the queue is refused, unless the option `resubscribe` is "add" or "replace".
- * `queue` may be NULL. It needs a quorum, except that a starting peer may log a warning and answer from its
- * own catalog. */
+ * for each prefix, because a comma does not separate them. Without one, a new subscriber gets every message,
+ * and an existing one keeps its subjects unless the option `resubscribe` is "replace". A call that would take
+ * a subject from the queue is refused, unless that option is "add" or "replace". `queue` may be NULL. It
+ * needs a quorum, except that a starting peer may log a warning and answer from its own catalog. */
 int peerq_topic_subscribe(peerq_topic* topic, const char* name, const peerq_options* options,
                           peerq_queue** queue, peerq_error** error);
 /** The queue and its messages stay. `*removed` is 0 if it was no subscriber; `removed` may be NULL. */

@@ -45,14 +45,15 @@ struct TopicOptions {
 enum class Resubscribe : std::uint8_t {
   widen,    ///< The new subjects replace them. The call is refused unless they match all that the old did.
   add,      ///< The queue keeps them, and gets the new subjects too.
-  replace,  ///< The new subjects replace them.
+  replace,  ///< The new subjects replace them. Without any, the queue gets all messages.
 };
 
 struct SubscribeOptions {
-  /// The queue gets the messages whose subject begins with one of these prefixes, or all messages if there
-  /// are none. Up to 32, of up to 128 bytes each. Wildcards are refused: `*`, and a whole word `+`, `#` or
-  /// `>`. A prefix that looks like a list, such as `a.,b.`, is taken literally and logged as a warning, so
-  /// give each prefix as a string of its own.
+  /// The queue gets the messages whose subject begins with one of these prefixes. Up to 32, of up to 128
+  /// bytes each. If the list is empty, a new subscriber gets all messages, and an existing one keeps its
+  /// subjects unless `resubscribe` is `replace`. An empty prefix is refused, and so is a pattern such as
+  /// `paid.*`, `home/+` or `^paid` (S100). A comma does not separate prefixes: give each as a string of its
+  /// own.
   std::vector<std::string> subjects = {};
   /// Options of the queue, as for `QueueService::declare_queue`. A new queue is created beside the topic, and
   /// has its type and partitions by default. If those are spread, its `deduplication_scope` is `group`,
@@ -74,7 +75,7 @@ struct Published {
 struct Subscription {
   /// The name of the queue.
   std::string queue = {};
-  /// See `SubscribeOptions::subjects`.
+  /// The prefixes of the subjects that it gets. Without any, it gets all messages.
   std::vector<std::string> subjects = {};
   QueueType type = QueueType::standard;
   std::uint64_t max_message_size = 0;

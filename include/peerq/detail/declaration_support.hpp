@@ -39,8 +39,7 @@ struct GivenSubscription {
   SubjectSyntax syntax = nullptr;
 };
 
-/// Returns a warning about subjects that look like a pattern or like a list in one string, or an empty
-/// string.
+/// Returns a warning about accepted subjects that may be meant as a pattern or a list, or an empty string.
 PEERQ_API std::string subjects_warning(const GivenSubscription& given);
 
 // These refuse declarations that the engine accepts, but that would not do what they seem to say (S9, S100).
@@ -52,8 +51,8 @@ PEERQ_API Result<void> check_durability(std::string_view queue, Durability exist
 PEERQ_API Result<void> check_name_fits_type(std::string_view name, QueueType type);
 /// `stored` is null for a new queue.
 PEERQ_API Result<void> check_deduplication(const QueueOptions& wanted, const QueueOptions* stored);
-/// `stored` is null for a new subscription.
-PEERQ_API Result<void> check_no_wildcard_words(const Subjects& wanted, const Subjects* stored);
+/// Refuses an empty subject, and a pattern. `stored` is null for a new subscription.
+PEERQ_API Result<void> check_new_subjects(const Subjects& wanted, const Subjects* stored);
 /// The subjects of a subscriber that had `stored`, after it has subscribed again.
 PEERQ_API Result<Subjects> resubscribed(const GivenSubscription& given, const Subjects& stored,
                                         Resubscribe how);

@@ -56,6 +56,45 @@ Subjects intended_prefixes(std::string_view subject) {
   return prefixes;
 }
 
+/// Whether `rest` begins like `{eu,us}` or `(eu|us)`. A configuration file splits that at the comma, so a
+/// bracket that stays open counts too, except in the first word.
+bool begins_with_alternatives(std::string_view rest, bool is_first_word) {
+  if (rest.find_first_of("[{(") != 0) return false;
+  const std::size_t next = rest.find_first_of(",|]})");
+  return next == std::string_view::npos ? !is_first_word : rest[next] == ',' || rest[next] == '|';
+}
+
+/// As in `paid.,sent.`. Other commas and bars may belong to the subject.
+bool is_list_of_whole_words(std::string_view subject) {
+  const Subjects items = intended_prefixes(subject);
+  const auto ends_word = [](const std::string& item) { return item.ends_with('.') || item.ends_with('/'); };
+  return items.size() > 1 && std::ranges::all_of(items, ends_word);
+}
+
+/// The part before the first syntax of a pattern: a wildcard of MQTT, AMQP, NATS, SQL or a shell,
+/// alternatives, or a regular expression. The engine refuses `*`.
+std::string_view before_pattern(std::string_view subject) {
+  if (subject.starts_with('^') || subject.contains("||") || is_list_of_whole_words(subject)) return {};
+  std::size_t end = std::min(before_wildcard_word(subject, "+#>%?").size(), subject.find("\\."));
+  const bool is_percentage = subject.size() > 1 && subject.find_last_of("0123456789") == subject.size() - 2;
+  if (subject.ends_with('%') && !is_percentage) end = std::min(end, subject.size() - 1);
+  for (std::size_t at = 0; at < end; ++at) {
+    const bool begins_word = at == 0 || subject[at - 1] == '.' || subject[at - 1] == '/';
+    if (begins_word && begins_with_alternatives(subject.substr(at), at == 0)) return subject.substr(0, at);
+  }
+  return subject.substr(0, end);
+}
+
+/// Prefixes that match all that the pattern would. There are none if that takes every message.
+Subjects prefixes_for_pattern(std::string_view pattern) {
+  if (const std::string_view prefix = before_pattern(pattern); !prefix.empty()) return {std::string(prefix)};
+  if (pattern.ends_with('$')) pattern.remove_suffix(1);
+  Subjects prefixes;
+  for (const std::string& item : intended_prefixes(pattern))
+    add_distinct_subject(before_pattern(item), prefixes);
+  return std::ranges::contains(prefixes, std::string()) ? Subjects() : prefixes;
+}
+
 std::string quoted_subjects(const Subjects& subjects) {
   Subjects quoted;
   for (const std::string& subject : subjects) quoted.push_back(engine::in_quotes(subject));
@@ -123,21 +162,29 @@ Result<void> check_deduplication(const QueueOptions& wanted, const QueueOptions*
       "window, or turn it off");
 }
 
-Result<void> check_no_wildcard_words(const Subjects& wanted, const Subjects* stored) {
+Result<void> check_new_subjects(const Subjects& wanted, const Subjects* stored) {
   for (const std::string& subject : wanted) {
-    const std::string_view prefix = before_wildcard_word(subject, "+#>");
-    if (prefix == subject || (stored != nullptr && std::ranges::contains(*stored, subject))) continue;
-    const std::string advice =
-        prefix.empty() ? "no subjects to get every message" : "the prefix " + engine::in_quotes(prefix);
+    if (stored != nullptr && std::ranges::contains(*stored, subject)) continue;
+    if (!subject.empty() && before_pattern(subject) == subject) continue;
+    const Subjects prefixes = prefixes_for_pattern(subject);
+    std::string advice = "no subjects to get every message";
+    if (!prefixes.empty()) {
+      advice = (prefixes.size() == 1 ? "the prefix " : "the separate prefixes ") + quoted_subjects(prefixes);
+    } else if (stored != nullptr && !stored->empty()) {
+      advice += ", and in a call also set resubscribe to replace";
+    }
+    if (subject.empty())
+      return Error(errc::invalid_argument, "a subject is empty; give a prefix, or " + advice);
     return Error(errc::invalid_argument,
-                 fmt::format("subject {} has a wildcard, but subjects are prefixes; give {}",
+                 fmt::format("subject {} is written as a pattern, but subjects are prefixes; give {}",
                              engine::in_quotes(subject), advice));
   }
   return {};
 }
 
 Result<Subjects> resubscribed(const GivenSubscription& given, const Subjects& stored, Resubscribe how) {
-  if (how == Resubscribe::replace || given.subjects.empty()) return given.subjects;
+  if (how == Resubscribe::replace) return given.subjects;
+  if (given.subjects.empty()) return stored;
   if (how == Resubscribe::add) {
     if (stored.empty()) return stored;
     Subjects both = stored;

@@ -151,7 +151,7 @@ Result<engine::SubjectFilter> filter_after(NodeState& state, std::string_view to
                                            const SubscribeOptions& options,
                                            const engine::Subscriber* before) {
   const detail::Subjects* const stored = before != nullptr ? &before->filter.prefixes : nullptr;
-  if (auto checked = detail::check_no_wildcard_words(options.subjects, stored);
+  if (auto checked = detail::check_new_subjects(options.subjects, stored);
       !checked && !state.trusts_declarations())
     return checked.error();
   if (stored == nullptr) return engine::SubjectFilter{options.subjects};

@@ -545,6 +545,30 @@ TEST_CASE("S100 a subject that looks like a pattern or a list gets a warning wit
     CHECK(warning(plain).empty());
 }
 
+TEST_CASE("S100 a new subject that is a pattern is refused, with the prefixes to give", "[api]") {
+  OpenedNode opened;
+  const Topic topic = opened.node.declare_topic("t").value();
+  const auto subscribe = [&topic](const char* subject) {
+    return topic.subscribe("q", {.subjects = {subject}, .resubscribe = Resubscribe::replace}).error();
+  };
+  const auto check_advice = [&](std::initializer_list<const char*> patterns, const char* advice) {
+    for (const char* pattern : patterns) {
+      INFO(pattern);
+      check_refusal(subscribe(pattern), errc::invalid_argument, advice);
+    }
+  };
+  check_advice({"a.%", "a.?", "a.{x,y}", "a.(x|y).b", "^a."}, R"(give the prefix "a.")");
+  check_advice({"a%", "^a$", R"(a\.x)", R"(^a\.x)"}, R"(give the prefix "a")");
+  check_advice({"a.,b.", "a. || b.", "{a.,b.}", R"(["a.", "b."])", "^(a.|b.)"}, R"(prefixes "a.", "b.")");
+  check_advice({"", "%", "^", "+/a"}, "no subjects to get every message");
+  CHECK(opened.node.list_queues().value().empty());
+  for (const char* plain : {"c++.", "c#.", "+49", "cpu[0]", "[ERROR] ", "f(a,b)", "eu|paid", "sale.50%",
+                            "why?", "$SYS/", "Acme Inc., Paris", R"(C:\logs\)"}) {
+    INFO(plain);
+    CHECK(subscribe(plain) == errc::ok);
+  }
+}
+
 TEST_CASE("S100 a node logs doubtful subjects once", "[api]") {
   LoggedNode opened;
   const Topic topic = opened.node.declare_topic("home").value();

@@ -135,7 +135,7 @@ class Declarations(Case):
         for name, service in ("guest", self.open()), ("host", host):
             with self.assertLogs("peerq", "WARNING") as log:
                 for _ in range(2):
-                    service.topic("home").subscribe(name, "home/,garden/")
+                    service.topic("home").subscribe(name, "home,garden")
                 service.close()
             self.assertEqual(sum("use the separate subjects" in line for line in log.output), 1, log.output)
 

@@ -118,17 +118,20 @@ declared_subscriber() {
 }
 
 doubtful_subjects() {
-  printf '%s\n' '[topic t]' 'subscribe = list: [a, b]' 'subscribe = sql: home/%' \
+  printf '%s\n' '[topic t]' 'subscribe = list: [a, b]' 'subscribe = both: a|b' \
     'subscribe = amqp: a., #.error' 'subscribe = plain: a.' >conf
   options='--config conf'
   serve "shm://$work/socket"
   expect 0 'conf:2: topic t: .* use subscribe = list: a, b' cat log
-  expect 0 'conf:3: .* use subscribe = sql: home/' cat log
+  expect 0 'conf:3: .* use subscribe = both: a, b' cat log
   expect 0 'conf:4: .* begins a comment' cat log
   ! grep conf:5 log || fail "a warning about a plain prefix"
-  expect 0 "warning: .* use --subject 'a.' --subject 'b.'" peerq topic subscribe t typed --subject a.,b.
+  expect 0 "warning: .* use --subject 'a' --subject 'b'" peerq topic subscribe t typed --subject a,b
   peerq export | peerq --dir imported import >/dev/null 2>warnings
-  expect 0 'warning: line .*queue sql .* use the subject "home/"' cat warnings
+  expect 0 'warning: line .*queue typed .* use the separate subjects "a", "b"' cat warnings
+  # In an import, no subjects means all.
+  peerq export | sed 's/,"subjects":\["a\."\]//' | peerq --dir imported import >/dev/null 2>&1
+  expect 0 '"queue":"plain","subjects":\[\]' peerq --dir imported --json topic show t
 }
 
 # The queues are created before their topic, but where the file puts them. `early` is what a server leaves

@@ -84,10 +84,12 @@ TEST_CASE("a peer repeats the declarations that it made without a quorum before 
   OutdatedPeer rig;
   const Topic topic = rig.other().open_topic("orders").value();
   bool is_deleted = false;
+  SubscribeOptions subscribing;
   SECTION("nothing has changed") {}
   SECTION("the subscription has ended") { REQUIRE(topic.unsubscribe("mail")); }
   SECTION("the subjects have changed") {
     REQUIRE(topic.subscribe("mail", {.subjects = {"other"}, .resubscribe = Resubscribe::replace}));
+    subscribing.resubscribe = Resubscribe::replace;
   }
   SECTION("an option has changed") { REQUIRE(rig.other().declare_queue("jobs", {.max_receives = 4})); }
   SECTION("everything was deleted") {
@@ -96,7 +98,7 @@ TEST_CASE("a peer repeats the declarations that it made without a quorum before 
     is_deleted = true;
   }
   rig.restart_alone();
-  REQUIRE(rig.peer().declare_topic("orders").value().subscribe("mail"));
+  REQUIRE(rig.peer().declare_topic("orders").value().subscribe("mail", subscribing));
   REQUIRE(rig.peer().declare_queue("jobs", {.max_receives = 3}));
   rig.start_all();
   rig.await_readiness();

@@ -197,8 +197,8 @@ std::vector<SubscriptionChange> plan_subscriptions(QueuePlan& plan, const Declar
   for (const DeclaredQueue& topic : declared.queues) {
     for (const DeclaredSubscription& subscription : topic.subscriptions) {
       at_subscription(declared, subscription, [&] {
-        need(detail::check_no_wildcard_words(subscription.subjects,
-                                             plan.subjects_of(topic.section.queue, subscription.queue)));
+        need(detail::check_new_subjects(subscription.subjects,
+                                        plan.subjects_of(topic.section.queue, subscription.queue)));
         if (plan.subscribe(topic.section.queue, subscription.queue, subscription.subjects))
           changes.push_back({&topic, &subscription});
       });

@@ -19,8 +19,8 @@ struct DeclaredSubscription {
 
 /// Reads `subscribe = QUEUE` and `subscribe = QUEUE: PREFIX, PREFIX`. The prefixes of several lines for one
 /// queue add up. The whole value must be quoted if a prefix contains a blank. A prefix that looks like a
-/// pattern or a list, such as `home/+/temp` or `[a, b]`, gets a warning with the line to write instead. Each
-/// warning that it appends, and a `Failure` that it throws, names the line.
+/// part of a list, as in `[a, b]`, gets a warning with the line to write instead. Each warning that it
+/// appends, and a `Failure` that it throws, names the line.
 std::vector<DeclaredSubscription> read_subscriptions(const std::string& path, const ConfigSection& topic,
                                                      std::vector<std::string>& warnings);
 

@@ -162,10 +162,11 @@ void add_subscription_commands(CLI::App& parent, const Common& common) {
   auto* subscribe = with_names(parent.add_subcommand(
       "subscribe", "Give a queue a copy of each matching message; creates a missing queue"));
   add_texts(*subscribe, "--subject", wanted->subjects, "PREFIX",
-            "Match the subjects that start with this; repeatable (default: all)");
+            "Match the subjects that start with this; repeatable (default: those it has, or else all)");
   take_word(subscribe->add_option(
                 "--resubscribe", wanted->resubscribe,
-                "If the queue has subjects already: refuse to lose any, add to them, or replace them"),
+                "If the queue has subjects already: refuse to lose any, add to them, or replace them. "
+                "With replace, no --subject means all"),
             detail::enum_words<Resubscribe>());
   const auto edits =
       add_parameters(*subscribe, true, [&common](const std::string& text) { warn(common, text); });

@@ -324,7 +324,7 @@ void ImportLoader::add_topic(std::uint64_t line, const ExportedTopic& topic) {
 }
 
 /// With `--append`, an existing subscription keeps its subjects, as a queue keeps its options. Otherwise
-/// it gets those of the file too.
+/// it gets those of the file too, where none means all.
 void ImportLoader::add_subscription(std::uint64_t line, const ExportedSubscription& subscription) {
   const auto waiting = std::ranges::find(new_topics_, subscription.topic, &NewTopic::name);
   const bool waits = waiting != new_topics_.end();
@@ -336,14 +336,13 @@ void ImportLoader::add_subscription(std::uint64_t line, const ExportedSubscripti
   }
   if (!options_.append || !std::ranges::contains(before, subscription.queue, &Subscription::queue)) {
     const detail::GivenSubscription given{subscription.topic, subscription.queue, subscription.subjects};
+    const Resubscribe how = given.subjects.empty() ? Resubscribe::replace : Resubscribe::add;
     if (waits) {
       waiting->subscribers[subscription.queue] =
-          before.empty() ? given.subjects
-                         : need(detail::resubscribed(given, before.front().subjects, Resubscribe::add));
+          before.empty() ? given.subjects : need(detail::resubscribed(given, before.front().subjects, how));
     } else {
       const Topic topic = need(service_.open_topic(subscription.topic));
-      need(
-          topic.subscribe(subscription.queue, {.subjects = given.subjects, .resubscribe = Resubscribe::add}));
+      need(topic.subscribe(subscription.queue, {.subjects = given.subjects, .resubscribe = how}));
     }
     note_warning(line, detail::subjects_warning(given));
   }

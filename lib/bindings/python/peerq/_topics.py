@@ -60,7 +60,8 @@ class Topic(Member):
                   **options: Option) -> Queue:
         """Declares the queue as `Service.queue` does, subscribes it, and returns it.
 
-        It gets the later messages whose subject begins with one of `subjects`, or all if there are none.
+        It gets the later messages whose subject begins with one of `subjects`. If there are none, a new
+        subscriber gets all, and an existing one keeps its subjects unless the call has resubscribe="replace".
         A call that would take a subject from the queue is refused, unless it has resubscribe="add" or
         resubscribe="replace". It needs a quorum, except that a starting peer may log a warning and answer
         from its own catalog.
