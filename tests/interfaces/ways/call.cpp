@@ -49,6 +49,7 @@ peerq::SendOptions send_options(const Options& given) {
     if (name == "timeout") options.timeout = detail::input::read_duration(value).value();
     if (name == "priority") options.priority = static_cast<std::uint8_t>(std::stoi(value));
     if (name == "deduplication_id") options.deduplication_id = value;
+    if (name == "group_id") options.group_id = value;
     if (name == "subject") options.subject = value;
     if (name == "unique_key") options.unique_key = value;
   }

@@ -53,6 +53,8 @@ STEPS = ["send q 2 group_id=g", "send q 3 group_id=g"]
 UNIQUE = ["declare q deduplication_mode=keep_first"]
 BY_CONTENT = ["topic t", "subscribe t q content_based_deduplication=true"]
 TOMORROW = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 24 * 3600))
+PROGRAMS_AND_TOOL = ["C++", "C", "Python", "tool"]
+FIFO_BY_CONTENT = ["topic t type=fifo", BY_CONTENT[1], "send q open group_id=ada"]
 NO_WINDOW = "content_based_deduplication=true deduplication_window=0s"
 
 CASES = [
@@ -69,6 +71,9 @@ CASES = [
     # Changing options (S9)
     Case("a change keeps what it does not name", "update|declare q visibility_timeout=2m", FAILING,
          then={"option q visibility_timeout": "2m", "option q dead_letter_queue": "dead"}),
+    Case("the dead-letter queue is empty", "update|declare q dead_letter_queue=", FAILING,
+         only=["C", "Python", "tool", "file"], refused="name of a queue, or none|has no value",
+         then={"option q dead_letter_queue": "dead"}),
     Case("whole options name everything", "replace q visibility_timeout=2m", FAILING,
          then={"option q visibility_timeout": "2m", "option q dead_letter_queue": "none"}),
     Case("a new queue gets the defaults of SQS", "create|declare q sqs_defaults=true", only=["tool", "file"],
@@ -135,9 +140,24 @@ CASES = [
     Case("a call adds one", "subscribe t q subjects=refunded. resubscribe=add", PAID,
          only=["C++", "C", "Python", "tool"], then={"subjects t q": ["paid.", "refunded."]}),
     Case("a shorter prefix loses nothing", "subscribe t q subjects=pa", PAID, then={"subjects t q": ["pa"]}),
+    Case("a call names only an option", "subscribe t q max_receives=5", PAID, only=PROGRAMS_AND_TOOL,
+         then={"option q max_receives": "5", "subscribe t q subjects=paid.": ANY, "subjects t q": ["paid."]}),
+    Case("a call adds none", "subscribe t q resubscribe=add", PAID, only=PROGRAMS_AND_TOOL,
+         then={"subjects t q": ["paid."]}),
+    Case("a call replaces them with all", "subscribe t q resubscribe=replace", PAID, only=PROGRAMS_AND_TOOL,
+         then={"subjects t q": []}),
+    Case("a file names none", "subscribe t q", PAID, only=["file"], then={"subjects t q": []}),
+    Case("another topic has its own", "subscribe u q", [*PAID, "topic u"],
+         then={"subjects t q": ["paid."], "subjects u q": []}),
+    Case("a subject is empty", "subscribe t q subjects=", PAID, refused="is empty.*resubscribe",
+         only=PROGRAMS_AND_TOOL, then={"subjects t q": ["paid."]}),
+    Case("a subscription has an empty one already", "subscribe t q subjects=", only=PROGRAMS_AND_TOOL,
+         stored=["topic t", "subscribe t q subjects="], then={"subjects t q": [""]}),
+    Case("a subject is a pattern", "subscribe t q subjects=paid.{eu,us}", ["topic t"], then={"queues": []},
+         refused='give the prefix "paid."'),
     Case("a word is a wildcard", "subscribe t q subjects=paid.+", ["topic t"], then={"queues": []},
          refused='give the prefix "paid."'),
-    Case("so is one in the middle", "subscribe t q subjects=a/>/b", ["topic t"], refused="has a wildcard"),
+    Case("so is one in the middle", "subscribe t q subjects=a/>/b", ["topic t"], refused="as a pattern"),
     Case("a part of a word is not", "subscribe t q subjects=sms.+49", ["topic t"],
          then={"subjects t q": ["sms.+49"]}),
     Case("a subscription has it already", "subscribe t q subjects=paid.+",
@@ -145,6 +165,11 @@ CASES = [
 
     # The path of the directory (S89)
     Case("it is an address", "create|declare q", directory="tls://host:7400", refused="is an address"),
+    Case("it is a host and a port", "create|declare q", directory="localhost:7400", refused="is an address"),
+    Case("a folder like that has data", "create|declare q", ["declare old"], directory="localhost:7400",
+         found_in="./localhost:7400", then={"queues": ["old", "q"]}),
+    Case("it ends in a time of day", "create|declare q", directory="run-07:30", found_in="./run-07:30",
+         then={"queues": ["q"]}),
     Case("it is below the home directory", "create|declare q", directory="~/jobs", found_in="home/jobs",
          then={"queues": ["q"]}),
     Case("a folder like an address has data", "create|declare q", ["declare old"], directory="tls://host",
@@ -165,6 +190,8 @@ CASES = [
     # The backoff (S36). The call receives one message first.
     Case("a nack backs off", "nack q", [EXACT, "send q a", "fail q 8"], then={"minutes q": 4}),
     Case("a nack names a delay of 0", "nack q delay=0s", [EXACT, "send q a"], then={"receive q": "a"}),
+    Case("releases do not lengthen it", "nack|failed_job q",
+         [EXACT, "send q a", "fail q 8", "pass q 12"], then={"minutes q": 4}),
     Case("a base raises the default cap", "nack q", [f"{EXACT} retry_base=1h", "send q a"],
          then={"minutes q": 60}),
 
@@ -206,6 +233,10 @@ CASES = [
          [*BY_CONTENT, "publish t a subject=paid"], then={"ready q": 2}),
     Case("it has the same", "publish t a subject=paid", [*BY_CONTENT, "publish t a subject=paid"],
          then={"ready q": 1}),
+    Case("an equal body has another group", "send|batch|many|transact q open group_id=bob", FIFO_BY_CONTENT,
+         then={"publish t open group_id=bob": ANY, "sent q": 2}),
+    Case("so has a published one", "publish t open group_id=bob", FIFO_BY_CONTENT, then={"sent q": 2}),
+    Case("it has the same group", "send q open group_id=ada", FIFO_BY_CONTENT, then={"sent q": 1}),
 
     # Replacing a message (S97)
     Case("a replacement has a longer delay", "send|batch|many|transact q b unique_key=k delay=1h",
@@ -248,6 +279,11 @@ def fail_at_once(service: peerq.Service, queue: str, times: str) -> None:
         service.open_queue(queue).receive().nack(delay=0)
 
 
+def release_at_once(service: peerq.Service, queue: str, times: str) -> None:
+    for _ in range(int(times)):
+        service.open_queue(queue).receive().release()
+
+
 def minutes_until_due(service: peerq.Service, queue: str) -> int:
     (message,) = service.open_queue(queue).list("delayed")
     return round((message.due_at.timestamp() - time.time()) / 60)
@@ -258,8 +294,11 @@ def reject_next(service: peerq.Service, queue: str) -> None:
 
 
 def flags(options: dict[str, str]) -> list[str]:
-    names = {name: "--" + name.replace("_", "-") for name in options} | {"subjects": "--subject"}
-    return [f"{names[name]}={value}" for name, value in options.items()]
+    names = {name: "--" + name.replace("_", "-") for name in options}
+    names |= {"subjects": "--subject", "group_id": "--group"}
+    # After "--name=", the tool would take the next word as the value.
+    return [word for name, value in options.items()
+            for word in ([f"{names[name]}={value}"] if value else [names[name], ""])]
 
 
 def section(heading: str, options: dict[str, str]) -> list[str]:
@@ -285,12 +324,14 @@ PYTHON: dict[str, Callable[..., object]] = {
     "nack": lambda service, name, **options: service.open_queue(name).receive().nack(**options),
     # These are for `given` and `then`.
     "fail": fail_at_once,
+    "pass": release_at_once,
     "minutes": minutes_until_due,
     "reject": reject_next,
     "delayed": lambda service, name: service.open_queue(name).statistics().delayed,
     "queues": lambda service: service.list_queues(),
     "option": lambda service, name, option: service.open_queue(name).options()[option],
     "ready": lambda service, name: service.open_queue(name).statistics().ready,
+    "sent": lambda service, name: service.open_queue(name).statistics().sent,
     "subjects": subjects_of,
     "receive": receive_text,
     "counts": lambda service, name, kind: [one.receive_count for one in service.open_queue(name).list(kind)],
@@ -298,7 +339,7 @@ PYTHON: dict[str, Callable[..., object]] = {
 # The command of each call.
 TOOL = {"create": "queue create", "update": "queue update", "topic": "topic create",
         "subscribe": "topic subscribe", "send": "send", "batch": "send", "publish": "publish",
-        "schedule": "schedule set", "release": "release", "nack": "nack"}
+        "schedule": "schedule set", "release": "release", "nack": "nack", "failed_job": "fail"}
 # The lines of each call in the server's configuration file.
 FILE: dict[str, Callable[..., list[str]]] = {
     "declare": lambda name, **options: section(f"queue {name}", options),
@@ -350,7 +391,7 @@ def error_of(interface: str, directory: str, step: str) -> str | None:
         return serve_file(directory, FILE[call](*arguments, **options))
     words = [directory, *step.split()]
     if interface == "tool":
-        if call in ("release", "nack"):
+        if call in ("release", "nack", "failed_job"):
             message = run([support.TOOL, "--dir", directory, "receive", *arguments, "--keep", "--json"])
             arguments.append(json.loads(message.stdout)["receipt"])
         words = ["--dir", directory, *TOOL[call].split(), *arguments, *flags(options)]
