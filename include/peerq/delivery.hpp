@@ -159,8 +159,10 @@ class PEERQ_API Delivery {
   /// Returns the body. The view is valid as long as the delivery exists.
   std::string_view body() const noexcept;
   Bytes bytes() const noexcept;
-  /// Returns all attributes.
-  Attributes attributes() const;
+  /// Returns all attributes. Every call returns the same map, which is valid as long as the delivery exists.
+  const Attributes& attributes() const&;
+  /// A temporary delivery returns a copy.
+  Attributes attributes() const&& { return attributes(); }
   std::string reply_to() const;
   std::string correlation_id() const;
   /// Returns the subject, or an empty view. The view is valid as long as the delivery exists.

@@ -398,13 +398,31 @@ enum class OwnSettlement : std::uint8_t {
   nack,
 };
 
+Attributes attributes_of(const port::MessageView& message);
+
+/// A received message that has more than a body. **Thread** any.
+class DeliveredParts : public port::MessageView {
+ public:
+  explicit DeliveredParts(port::MessageView view) noexcept : MessageView(std::move(view)) {}
+
+  /// The first call builds the map, so that a program that reads no attributes does not pay for it.
+  const Attributes& attribute_map() const {
+    std::call_once(is_map_built_, [this] { map_ = attributes_of(*this); });
+    return map_;
+  }
+
+ private:
+  mutable std::once_flag is_map_built_;
+  mutable Attributes map_;
+};
+
 /// The state behind a `Delivery`. Constant except for its atomic fields.
 struct DeliveryState {
   std::shared_ptr<const QueueHandle> queue;
   SharedBytes message;
   Bytes body;
   /// Null if the message has only a body. It points into `message`.
-  std::unique_ptr<const port::MessageView> parts;
+  std::unique_ptr<const DeliveredParts> parts;
   MessageId id;
   engine::LeaseRef lease;
   std::uint32_t epoch = 0;
@@ -482,7 +500,6 @@ struct Access {
 };
 
 Queue handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config);
-Attributes attributes_of(const port::MessageView& message);
 Message message_of(const port::MessageView& message);
 Failure failure_of(const engine::NoteRow& note);
 Result<MessageSummary> summary_of(const port::Codec& codec, const engine::MessageInfo& info, LogIndex applied,

@@ -72,8 +72,9 @@ void detail::release_if_unread(std::vector<Delivery>& deliveries) noexcept {
 std::string_view Delivery::body() const noexcept { return as_text(read_state(*this).body); }
 Bytes Delivery::bytes() const noexcept { return read_state(*this).body; }
 
-Attributes Delivery::attributes() const {
-  return read_state(*this).parts ? detail::attributes_of(*state_->parts) : Attributes();
+const Attributes& Delivery::attributes() const& {
+  static const Attributes none;
+  return read_state(*this).parts ? state_->parts->attribute_map() : none;
 }
 
 std::string Delivery::reply_to() const {

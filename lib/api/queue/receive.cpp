@@ -112,7 +112,7 @@ void fill_delivery(const HandlePointer& queue, ReceiveRequest& request, std::siz
   state.message = std::move(grant.payload.bytes);
   state.body = view.body;
   if (!view.attributes.empty() || !view.reply_to.empty() || !view.correlation_id.empty())
-    state.parts = std::make_unique<port::MessageView>(std::move(view));
+    state.parts = std::make_unique<DeliveredParts>(std::move(view));
   state.id = grant.id;
   state.lease = grant.lease;
   state.epoch = request.epoch_of(index);

@@ -73,7 +73,7 @@ const peerq_record* record_of(const peerq_message* message, RecordHandle Message
   auto* const found = find_handle<MessageHandle>(message);
   if (found == nullptr) return nullptr;
   const auto fill = [found] {
-    const Attributes attributes = found->lease.delivery().attributes();
+    const Attributes& attributes = found->lease.delivery().attributes();
     found->attributes.pairs.assign(attributes.begin(), attributes.end());
     const auto fields = make_record(found->lease.delivery());
     found->fields.pairs = std::move(fields->pairs);

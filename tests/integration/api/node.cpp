@@ -3,6 +3,8 @@
 #include <catch2/catch_test_macros.hpp>
 #include <future>
 #include <thread>
+#include <type_traits>
+#include <vector>
 
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
@@ -60,6 +62,26 @@ TEST_CASE("api node: a node destroyed without close loses nothing acknowledged (
   }
   auto node = Node::open(options).value();
   CHECK(node.open_queue("orders").value().receive().value().at(0).body() == "kept");
+}
+
+TEST_CASE("a delivery always returns the same attributes, and a temporary one a copy", "[api][ways]") {
+  Opened opened;
+  const Queue queue = opened.create("orders");
+  const Attributes given{{"customer", "Ada"}};
+  REQUIRE(queue.send("tagged", {.attributes = given}));
+  REQUIRE(queue.send("bare"));
+  std::vector<Delivery> jobs = queue.receive({.max_messages = 2}).value();
+  REQUIRE(jobs.size() == 2);
+  for (const Delivery& job : jobs) CHECK((job.attributes().find("absent") == job.attributes().end()));
+
+  auto edited = jobs[0].attributes();
+  edited["seen"] = "yes";
+  CHECK(jobs[0].attributes() == given);
+
+  static_assert(std::is_same_v<decltype(Delivery(jobs[0]).attributes()), Attributes>);
+  const Attributes& kept = Delivery(jobs[0]).attributes();
+  jobs.clear();
+  CHECK(kept == given);
 }
 
 TEST_CASE("a waiting receiver gets a message sent by another thread (S22)", "[api][ways][every_way]") {
