@@ -67,6 +67,11 @@ concept ErrorValue = std::same_as<R, Error> || std::same_as<R, std::exception_pt
                      std::convertible_to<R, std::error_code> || std::convertible_to<R, std::error_condition>;
 
 template <class R>
+concept ExceptionValue = requires(const R& exception) {
+  { exception.what() } -> std::convertible_to<std::string_view>;
+};
+
+template <class R>
 concept FutureValue = requires(R& future) {
   future.valid();
   future.wait();
@@ -105,8 +110,47 @@ concept LazyValue =
     requires { typename R::is_sender; } || std::is_invocable_v<R> || std::is_invocable_v<R, AnyCallback>;
 
 template <class R>
-concept SuccessOrFailure = std::same_as<R, bool> || std::same_as<R, Outcome::Kind> || ErrorValue<R> ||
-                           ResultList<R> || StatusValue<R>;
+concept SuccessOrFailure =
+    std::same_as<R, bool> || std::same_as<R, Outcome::Kind> || ErrorValue<R> || StatusValue<R>;
+
+/// A pair, a tuple or a variant.
+template <class R>
+concept CompoundValue =
+    requires { std::tuple_size<R>::value; } || requires(R& variant) { variant.valueless_by_exception(); };
+
+/// Whether the type is or holds an error, an exception or a future. `Depth` ends the search in a type that
+/// contains itself, such as a path.
+template <class Held, int Depth = 4>
+constexpr bool may_hold_failure();
+
+template <int Depth, template <class...> class Compound, class... Members>
+constexpr bool member_may_hold_failure(const Compound<Members...>* /*type*/) {
+  return (may_hold_failure<Members, Depth>() || ...);
+}
+
+template <int Depth>
+constexpr bool member_may_hold_failure(const void* /*type*/) {
+  return false;
+}
+
+template <class Held, int Depth>
+constexpr bool may_hold_failure() {
+  using R = std::remove_cvref_t<Held>;
+  if constexpr (Depth == 0 || std::is_void_v<R>) {
+    return false;
+  } else if constexpr (ErrorValue<R> || ExceptionValue<R> || FutureValue<R> || ResultValue<R> ||
+                       requires(R& pointer) { pointer->what(); }) {
+    return true;
+  } else if constexpr (MaybeValue<R>) {
+    return may_hold_failure<decltype(std::declval<R&>().value()), Depth - 1>();
+  } else if constexpr (requires(R& list) { *list.begin(); }) {
+    return may_hold_failure<decltype(*std::declval<R&>().begin()), Depth - 1>();
+  } else if constexpr (CompoundValue<R>) {
+    return member_may_hold_failure<Depth - 1>(static_cast<const R*>(nullptr));
+  } else {
+    return false;
+  }
+}
 
 enum class ResultForm : std::uint8_t {
   verdict,         ///< It says how the job has ended.
@@ -126,10 +170,16 @@ constexpr ResultForm form_of_result() {
     // enumerator is usually an error, with the opposite meaning.
     using Value = std::remove_cvref_t<decltype(std::declval<R&>().value())>;
     constexpr ResultForm form = form_of_result<Value>();
-    constexpr bool may_be_error = std::is_enum_v<Value> && !ResultValue<R>;
+    // An exception is a failure, but the consumer does not search a container or a tuple for one.
+    constexpr bool may_be_error =
+        (std::is_enum_v<Value> && !ResultValue<R>) || (may_hold_failure<Value>() && !ExceptionValue<Value>);
     return form == ResultForm::plain_value && !may_be_error ? ResultForm::verdict : form;
   } else if constexpr (LazyValue<R>) {
     return ResultForm::unstarted_work;
+  } else if constexpr (ResultList<R>) {
+    // The values of the results are not read.
+    using Value = decltype((*std::declval<R&>().begin()).value());
+    return may_hold_failure<Value>() ? ResultForm::plain_value : ResultForm::verdict;
   } else {
     return SuccessOrFailure<R> ? ResultForm::verdict : ResultForm::plain_value;
   }
@@ -152,7 +202,8 @@ constexpr void check_handler_result() {
                 "std::future, or include peerq/asio.hpp and return a boost::asio::awaitable");
 }
 
-/// The message of a failed status, as gRPC, Abseil, Arrow, LevelDB and RocksDB provide it. May be empty.
+/// The message of an exception, or of a failed status as gRPC, Abseil, Arrow, LevelDB and RocksDB provide it.
+/// May be empty.
 template <class Status>
 std::string message_of([[maybe_unused]] Status& status) {
   if constexpr (requires { std::string(status.error_message()); }) {
@@ -163,6 +214,10 @@ std::string message_of([[maybe_unused]] Status& status) {
     return std::string(status.ToString());
   } else if constexpr (requires { std::string(status.status().message()); }) {
     return std::string(status.status().message());
+  } else if constexpr (ExceptionValue<Status>) {
+    return std::string(status.what());
+  } else if constexpr (requires { std::string(status ? status->what() : ""); }) {
+    return std::string(status ? status->what() : "");
   } else {
     return {};
   }
@@ -178,7 +233,10 @@ Verdict verdict_of_failed_status(Status& status, const char* description) {
 
 template <class E>
 Verdict verdict_of_failure(const E& error) {
-  if constexpr (std::is_convertible_v<E, Error>) {
+  if constexpr (std::is_same_v<E, std::exception_ptr>) {
+    if (error) return {.exception = error};
+    return unexplained_failure("the handler returned an error");
+  } else if constexpr (std::is_convertible_v<E, Error>) {
     const Error& own = error;
     return {.outcome = retry(own.text()), .error = own};
   } else if constexpr (std::is_convertible_v<E, std::error_code>) {
@@ -196,9 +254,7 @@ Verdict verdict_of_failure(const E& error) {
 template <ErrorValue E>
 Verdict verdict_of_error(const E& error) {
   bool failed = false;
-  if constexpr (std::is_same_v<E, std::exception_ptr>) {
-    if (error) return {.exception = error};
-  } else if constexpr (std::is_same_v<E, Error>) {
+  if constexpr (std::is_same_v<E, Error>) {
     failed = error.code != errc::ok;
   } else if constexpr (std::is_enum_v<E>) {
     failed = error != E{};
@@ -241,9 +297,10 @@ Verdict verdict_of_maybe(M& maybe) {
     if (!verdict.outcome && !verdict.exception) verdict.outcome = done;
     return verdict;
   }
+  using Value = std::remove_cvref_t<decltype(maybe.value())>;
   if constexpr (ResultValue<M>) {
     return verdict_of_failure(maybe.error());
-  } else if constexpr (ErrorValue<std::remove_cvref_t<decltype(maybe.value())>>) {
+  } else if constexpr (ErrorValue<Value> || ExceptionValue<Value>) {
     return {done};
   } else {
     return unexplained_failure("the handler returned no value");
@@ -275,6 +332,8 @@ Verdict verdict_of([[maybe_unused]] Returned&& value) {
   } else if constexpr (StatusValue<R>) {
     if (value.ok()) return {done};
     return verdict_of_failed_status(value, "the handler returned a status that is not ok");
+  } else if constexpr (ExceptionValue<R>) {
+    return verdict_of_failed_status(value, "the handler returned an exception");
   } else {
     return {};  // the value in a `Result` or an `optional`
   }

@@ -14,8 +14,10 @@ PRELUDE = """
 #include <boost/asio/as_tuple.hpp>
 #include <boost/system/result.hpp>
 #include <cstdlib>
+#include <filesystem>
 #include <future>
 #include <peerq/asio.hpp>
+#include <variant>
 using namespace std::chrono_literals;
 namespace asio = boost::asio;
 using Job = const peerq::Delivery&;
@@ -26,6 +28,7 @@ template <class R> R typed_handler(Name);
 enum CurlCode { curl_ok, curl_failed };
 enum class JobStatus { ok, failed };
 struct GrpcStatus { bool ok() const; std::string error_message() const; };
+struct Incomplete;
 struct LazyTask { struct promise_type; };
 struct LazyAwaitable { std::suspend_always operator co_await() const; };
 struct LazySender { using sender_concept = void; };
@@ -40,7 +43,12 @@ GIVE_A_UNIT = "write peerq::RateLimit::per_second"
 PLAIN_VALUES = ["double", "JobStatus", "const unsigned&", "std::string", "const char*", "peerq::Sent",
                 "std::optional<JobStatus>", "std::future<long>", "std::shared_future<CurlCode>",
                 "asio::awaitable<short>", "asio::awaitable<std::tuple<std::error_code>>",
-                "asio::awaitable<std::future<int>>"]
+                "asio::awaitable<std::future<int>>", "std::runtime_error",
+                "std::optional<std::unique_ptr<std::exception>>", "std::optional<std::vector<peerq::Error>>",
+                "peerq::Result<std::vector<std::future<void>>>",
+                "peerq::Result<std::variant<int, std::runtime_error>>",
+                "std::optional<std::pair<int, std::error_code>>",
+                "std::vector<peerq::Result<std::future<void>>>"]
 UNSTARTED_WORK = ["LazyTask", "LazyAwaitable", "std::suspend_always", "LazySender", "Deferred",
                   "std::function<peerq::Outcome()>", "std::packaged_task<void()>", "peerq::Result<LazyTask>",
                   "asio::awaitable<asio::awaitable<void>>"]
@@ -51,7 +59,11 @@ VERDICTS = ["void", "bool", "const bool&", "peerq::Outcome", "const peerq::Outco
             "peerq::Result<JobStatus>", "peerq::Result<std::optional<peerq::RedriveStatus>>",
             "boost::system::result<std::string>", "std::vector<peerq::Result<peerq::Sent>>", "GrpcStatus",
             "std::future<void>", "std::shared_future<peerq::Result<int>>", "asio::awaitable<void>",
-            "asio::awaitable<peerq::Result<peerq::Sent>>", "asio::awaitable<GrpcStatus>"]
+            "asio::awaitable<peerq::Result<peerq::Sent>>", "asio::awaitable<GrpcStatus>",
+            "std::optional<std::runtime_error>", "std::optional<std::filesystem::path>",
+            "std::optional<std::shared_ptr<Incomplete>>", "peerq::Result<peerq::Attributes>",
+            "peerq::Result<std::vector<peerq::Delivery>>", "peerq::Result<std::variant<int, std::string>>",
+            "peerq::Result<std::vector<peerq::Result<void>>>", "std::optional<std::array<int, 2>>"]
 
 
 def consumer_of(result: str) -> str:

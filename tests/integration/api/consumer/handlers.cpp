@@ -2,9 +2,14 @@
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
+#include <exception>
+#include <expected>
 #include <functional>
 #include <future>
 #include <map>
+#include <memory>
+#include <optional>
+#include <stdexcept>
 
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
@@ -178,6 +183,23 @@ TEST_CASE("a return value that means failure is a retry", "[api][consumer]") {
         "late");
   CHECK(fate_after(opened, [] { return std::async([] { throw std::runtime_error("thrown"); }); }) ==
         "thrown");
+}
+
+TEST_CASE("a returned exception is a retry, and keeps its reason", "[api][consumer]") {
+  Opened opened;
+  const std::runtime_error down("down");
+  const auto fate_of = [&opened](const auto& value) { return fate_after(opened, [&] { return value; }); };
+  CHECK(fate_of(std::optional(down)) == "down");
+  CHECK(fate_of(std::optional<std::runtime_error>()) == "deleted");
+  CHECK(fate_of(Result<std::optional<std::runtime_error>>(std::optional(down))) == "down");
+  CHECK(fate_of(std::expected<int, std::runtime_error>(std::unexpect, down)) == "down");
+  CHECK(fate_of(std::expected<int, std::runtime_error>(7)) == "deleted");
+  using Caught = std::expected<void, std::exception_ptr>;
+  CHECK(fate_of(Caught(std::unexpect, std::make_exception_ptr(down))) == "down");
+  CHECK(fate_of(Caught(std::unexpect)) == "the handler returned an error");
+  CHECK(fate_of(Caught()) == "deleted");
+  using Shared = std::expected<void, std::shared_ptr<std::exception>>;
+  CHECK(fate_of(Shared(std::unexpect, std::make_shared<std::runtime_error>(down))) == "down");
 }
 
 struct GrpcStatus : HandlerStatus {
