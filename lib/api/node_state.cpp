@@ -21,6 +21,7 @@
 #include "consumer/thread_registry.hpp"
 #include "os/cancellation.hpp"
 #include "os/process_id.hpp"
+#include "peerq/base/plant.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/port/signals.hpp"
 
@@ -110,6 +111,8 @@ PEERQ_INLINE void NodeState::prepare(node::Request& request, Milliseconds timeou
   request.deadline = deadline_after(now, timeout);
   // All threads are one caller, because any of them may delete a job whose result another has sent (S61).
   request.caller = reinterpret_cast<std::uintptr_t>(&root_);
+  if (PEERQ_PLANTED(delete_overtakes_send))
+    request.caller = std::hash<std::thread::id>()(std::this_thread::get_id());
   node::start_metering(request, meter_, now);
   if (user_ != PrincipalId()) act_as(user_, sealer(), request);
 }

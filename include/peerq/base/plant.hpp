@@ -47,6 +47,7 @@
   X(removed_right_still_waits, "a waiting receiver gets messages without the right")               \
   X(foreign_session_accepted, "a request may name a session of another user")                      \
   X(receipt_unsealed, "a client's receipt is taken for true")                                      \
+  X(delete_overtakes_send, "a delete is kept behind the sends of its own thread only")             \
   X(user_send_overtakes, "a user's send is forwarded ahead of older ones at a former leader")      \
   X(log_tail_resent, "a follower that needs a snapshot gets the log's tail with each heartbeat")   \
   X(parts_share_shard, "two parts of a queue are placed on one shard")                             \

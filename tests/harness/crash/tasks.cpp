@@ -10,6 +10,7 @@
 #include "harness/crash/backup_worker.hpp"
 #include "harness/crash/io_errors.hpp"
 #include "harness/crash/kill.hpp"
+#include "harness/crash/kill_passing_on.hpp"
 #include "harness/crash/kill_peers.hpp"
 #include "harness/crash/kill_shrink.hpp"
 #include "harness/crash/process.hpp"
@@ -41,6 +42,7 @@ std::optional<int> run_task() {
       {"getter", run_getter_task},
       {"upgrade", run_upgrade_task},
       {"shrink", run_shrink_task},
+      {"kill_passing_on", run_kill_passing_on_task},
       {"kill_shrink", run_kill_shrink_task}};
   const auto found = tasks.find(task->name);
   if (found == tasks.end()) return 2;

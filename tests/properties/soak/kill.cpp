@@ -1,9 +1,11 @@
 // kill -9: a process at work on one directory is killed again and again, or with --peers those of a cluster;
-// at the end everything is checked. Without --peers, as many kills then hit a store while it shrinks.
+// at the end everything is checked. Without --peers, as many kills then hit a store while it shrinks, and
+// as many a consumer whose handlers pass their jobs on.
 
 #include <fmt/format.h>
 
 #include "harness/crash/kill.hpp"
+#include "harness/crash/kill_passing_on.hpp"
 #include "harness/crash/kill_peers.hpp"
 #include "harness/crash/kill_shrink.hpp"
 #include "harness/crash/soak_program.hpp"
@@ -26,13 +28,16 @@ int run(int count, char** arguments) {
   options.report = [&](const std::string& line) { program.say(line); };
   const KillResult result = peers == 1 ? run_kill(options) : run_kill_peers(options, peers);
   const KillResult shrinking = peers == 1 ? run_kill_shrink(options) : KillResult();
+  const KillResult passing_on = peers == 1 ? run_kill_passing_on(options) : KillResult();
   const std::string particular =
-      peers == 1 ? fmt::format(" killed_shrinks {}", shrinking.cycles)
+      peers == 1 ? fmt::format(" killed_shrinks {} killed_consumers {}", shrinking.cycles, passing_on.cycles)
                  : fmt::format(" pauses {} restarts_of_all {}", result.pauses, result.restarts_of_all);
-  const std::string words = fmt::format("cycles {}{} records {} duplicates {} recovery_p99_ms {} lost {}",
-                                        result.cycles, particular, result.records, result.duplicates,
-                                        result.recovery_p99_ms, result.lost + shrinking.lost);
-  return program.finish(words, result.violations + shrinking.violations, result.cycles == options.cycles);
+  const std::string words =
+      fmt::format("cycles {}{} records {} duplicates {} recovery_p99_ms {} lost {}", result.cycles,
+                  particular, result.records, result.duplicates, result.recovery_p99_ms,
+                  result.lost + shrinking.lost + passing_on.lost);
+  const std::uint64_t violations = result.violations + shrinking.violations + passing_on.violations;
+  return program.finish(words, violations, result.cycles == options.cycles);
 }
 
 }  // namespace peerq::soak_kill
