@@ -181,6 +181,12 @@ class Steps(unittest.TestCase):
         seeded = set(re.findall(r"^soak (\w+).* --seed \$seed", self.commands, re.M))
         self.assertEqual(programs - seeded, {"transfer"}, "only transfer makes no random choice")
 
+    def test_only_the_quick_soaks_have_fixed_seeds(self):
+        table = (ROOT / "tests/properties/soak/programs.txt").read_text()
+        for name, longer, quick in re.findall(r"^(\w+) *\|(.*)\|(.*)", table, re.M):
+            self.assertNotIn("--seed ", longer, name)
+            self.assertEqual("--seed " in quick, quick != "", name)
+
     def test_the_short_check_runs_each_soak_on_the_bundled_libraries_with_a_fresh_seed(self):
         programs = set(re.findall(r"^soak (\w+)", self.commands, re.M)) - {"fuzz"}
         runs = re.findall(r"^(.*)\bsoak (\w+)(.*)", self.short_commands, re.M)
