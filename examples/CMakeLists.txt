@@ -67,6 +67,13 @@ if(PEERQ_BUILD_TESTS)
   peerq_example_test("coroutines" coroutines "5 questions answered")
   peerq_example_test("host_executor" host_executor "20 pings received by a node without threads")
   peerq_example_test("libuv" libuv "12 jobs done on the loop, up to [2-4] at once")
+  if(NOT "libuv" IN_LIST skipped)
+    set(test "${PEERQ_TEST_PREFIX}example: libuv stops once after two signals")
+    add_test(NAME "${test}"
+      COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/../tests/project/docs/libuv_example.py"
+      $<TARGET_FILE:example_libuv>)
+    set_tests_properties("${test}" PROPERTIES LABELS example TIMEOUT 300)
+  endif()
   peerq_example_test("own_transport" own_transport "[1-9][0-9]* cases, 0 failed" RUNS 1)
   peerq_example_test("email" email "20 mails delivered, 1 duplicate skipped, 2 dead-lettered: 550 .*")
   peerq_example_test("media" media

@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include <algorithm>
+#include <csignal>
 #include <functional>
 #include <future>
 #include <list>
@@ -54,6 +55,32 @@ class Inbox {
   std::vector<peerq::Task> tasks_;
 };
 
+/// Calls a function on the loop for each SIGINT and SIGTERM, until `close`.
+class Signals {
+ public:
+  Signals(uv_loop_t* loop, std::function<void()> on_signal) : on_signal_(std::move(on_signal)) {
+    watch(loop, interrupt_, SIGINT);
+    watch(loop, terminate_, SIGTERM);
+  }
+
+  void close() {
+    uv_close(reinterpret_cast<uv_handle_t*>(&interrupt_), nullptr);
+    uv_close(reinterpret_cast<uv_handle_t*>(&terminate_), nullptr);
+  }
+
+ private:
+  void watch(uv_loop_t* loop, uv_signal_t& handle, int number) {
+    handle.data = this;
+    check(uv_signal_init(loop, &handle));
+    const auto on_signal = [](uv_signal_t* self, int) { static_cast<Signals*>(self->data)->on_signal_(); };
+    check(uv_signal_start(&handle, on_signal, number));
+  }
+
+  std::function<void()> on_signal_;
+  uv_signal_t interrupt_{};
+  uv_signal_t terminate_{};
+};
+
 /// Stands for asynchronous work, such as a request to a server. A timer ends each job.
 class Work {
  public:
@@ -100,7 +127,9 @@ int run(const std::string& directory) {
   uv_loop_t* loop = uv_default_loop();
   Inbox inbox(loop);
   Work work(loop);
-  std::function<void()> shut_down;  // a service would call it from a uv_signal_t
+  std::function<void()> shut_down;
+  Signals signals(loop, [&] { shut_down(); });
+  bool is_stopping = false;
 
   const auto post = [&](peerq::Task task) { inbox.post(std::move(task)); };
   peerq::Consumer worker(jobs, {.concurrency = 4, .executor = post}, [&](const peerq::Delivery&) {
@@ -108,8 +137,13 @@ int run(const std::string& directory) {
     if (work.started() == job_count) shut_down();
     return result;
   });
+  const auto close_handles = [&] {
+    signals.close();
+    inbox.close();
+  };
   shut_down = [&] {
-    worker.stop_async(20s, [&](const peerq::Result<void>&) { post([&] { inbox.close(); }); });
+    if (std::exchange(is_stopping, true)) return;  // a second Ctrl-C must not close the handles again
+    worker.stop_async(20s, [&](const peerq::Result<void>&) { post(close_handles); });
   };
   uv_run(loop, UV_RUN_DEFAULT);
   check(uv_loop_close(loop));
