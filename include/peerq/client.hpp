@@ -78,8 +78,9 @@ struct ClientOptions {
 /// peer that leads most of its calls, at one of the given addresses or at that peer's own, if it can reach it
 /// with the same scheme and user.
 ///
-/// Destroying a client without `close` ends all its calls with `closed`. The server keeps its session for 10
-/// minutes, and counts it towards the limit on sessions meanwhile.
+/// Destroying a client without `close` first completes the asynchronous sends and settlements that were
+/// started before, for up to 2 s (S56). Then it ends all calls with `closed` or `outcome_unknown`. The server
+/// keeps its session for 10 minutes, and counts it towards the limit on sessions meanwhile.
 /// If the client is the host of a directory, it closes the node, and waits up to 10 s for that.
 /// **Thread** any.
 class PEERQ_API Client : public QueueService {

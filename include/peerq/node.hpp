@@ -125,9 +125,10 @@ struct NodeOptions {
 /// An open data directory. A node is movable. Its queue handles and deliveries may outlive it; their calls
 /// then get `closed`.
 ///
-/// Destroying a node without `close` is like a crash that loses no acknowledged data. The destructor returns
-/// within 100 ms, even in a completion handler. If a write or a handler is still running, the directory stays
-/// locked until it ends.
+/// Destroying a node without `close` first completes the asynchronous sends and settlements that were started
+/// before, for up to 2 s (S56). The rest is like a crash that loses no acknowledged data, and takes at most
+/// 100 ms, even in a completion handler. If a write or a handler is still running, the directory stays locked
+/// until it ends.
 ///
 /// The effect of a failed allocation or another exception depends on where it is thrown:
 /// - In a call, before the node has the request or after it has answered: the call throws `std::bad_alloc`,

@@ -1,5 +1,7 @@
 #include "api/node_state.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <exception>
 #include <new>
@@ -33,6 +35,14 @@ constexpr auto abandon_time = std::chrono::milliseconds(80);
 /// How often a node that ends in the background looks whether its executor has destroyed a task.
 constexpr auto lost_task_poll = std::chrono::milliseconds(100);
 constexpr auto dropped_host_close_time = std::chrono::seconds(10);
+
+/// Whether it is a send or a settlement that this process's application has made. The clients of a server
+/// repeat their own calls, and a consumer has waited for its settlements when it stopped.
+bool is_change_by_application(const node::Request& request) {
+  const bool is_change = request.kind == node::Kind::send || request.kind == node::Kind::settle ||
+                         request.kind == node::Kind::transact;
+  return is_change && request.call_number == 0 && !request.is_of_consumer;
+}
 
 }  // namespace
 
@@ -399,8 +409,34 @@ void NodeState::shut() {
   core().shut();
 }
 
-void NodeState::abandon() noexcept {
+/// Later calls are still accepted, and are not waited for. If only sends were refused, as in `close`, a
+/// consumer that is still running could delete a job whose result was not stored (S61).
+void NodeState::await_started_changes(Milliseconds patience) noexcept try {
+  // A simulation has no guard. A handler that runs where its request has ended would block the other answers.
+  node::ExceptionGuard* const guard = core().environment().guard.get();
+  if (patience == Milliseconds(0) || guard == nullptr || node::completes_here(*parts_.executor)) return;
+  const SteadyTime until = core().clock().steady() + patience;
+  const auto started = guard->tracked(is_change_by_application);
+  const auto is_open = [guard](const node::RequestPointer& request) { return guard->is_tracked(*request); };
+  std::atomic<std::uint32_t> unchanged{0};
+  for (const node::RequestPointer& request : started) {
+    while (is_open(request) && core().clock().steady() < until)
+      core().executor().wait(unchanged, 0, core().clock().steady() + std::chrono::milliseconds(1));
+  }
+  if (const auto left = std::ranges::count_if(started, is_open); left != 0) {
+    warn(fmt::format(
+        "the destructor has given up on {} asynchronous sends or settlements after {} ms, so they may be "
+        "lost; wait for their answers first, or call close with a longer deadline",
+        left, patience.count()));
+  }
+} catch (...) {
+  // Memory is short, or the node has failed. The calls end with an error, as they do when the time is up.
+  return;
+}
+
+void NodeState::abandon(Milliseconds patience) noexcept {
   if (node_ != nullptr || is_stranded() || !begin_end()) return;
+  await_started_changes(patience);
   if (parts_.server != nullptr) parts_.server->close({});
   core().abandon();
   // The node has other processes' `interval` sends to write, and this process may be about to exit.

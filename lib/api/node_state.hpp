@@ -212,9 +212,12 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   Result<void> close(std::chrono::milliseconds timeout);
   /// Shuts down after a failed recovery, when no request has run yet.
   void discard() { shut(); }
-  /// Stops the node without a clean close and returns within 100 ms. Work still in flight then finishes on a
-  /// background thread.
-  void abandon() noexcept;
+  /// The `patience` of a destructor (S56).
+  static constexpr Milliseconds destructor_patience{2'000};
+  /// Gives the asynchronous sends and settlements that the application has started up to `patience` to end.
+  /// Then it stops the node without a clean close and returns within 100 ms. Work still in flight finishes on
+  /// a background thread.
+  void abandon(Milliseconds patience = Milliseconds(0)) noexcept;
 
   void add(const std::shared_ptr<ConsumerState>& consumer);
   std::vector<std::weak_ptr<ConsumerState>> consumers() const;
@@ -249,6 +252,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void stop_dependents(SteadyTime until);
   void count_file_uses(int change);
   void await_file_uses(SteadyTime until);
+  void await_started_changes(Milliseconds patience) noexcept;
   bool end(SteadyTime until) noexcept;
   bool end_in_background(SteadyTime until);
   void end_inline() noexcept;

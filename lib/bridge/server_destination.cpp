@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "adapters/runtime/system_clock.hpp"
+#include "api/node_state.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/queue/outgoing.hpp"
 #include "bridge/batch_sizer.hpp"
@@ -149,6 +150,8 @@ class ServerDestination final : public Destination {
   void disconnect() {
     last_large_id_.clear();
     target_.reset();
+    // The bridge repeats what is unanswered, so the client's destructor need not wait for it.
+    if (client_) Access::state(*client_)->abandon();
     client_.reset();
     adopt(nullptr);
   }

@@ -268,7 +268,7 @@ QueueService::QueueService(QueueService&&) noexcept = default;
 QueueService& QueueService::operator=(QueueService&& other) noexcept {
   const os::CancellationDisabled no_cancellation;
   if (this != &other) {
-    if (!state_.is_moved_from()) state_->abandon();
+    if (!state_.is_moved_from()) state_->abandon(NodeState::destructor_patience);
     state_ = std::move(other.state_);
   }
   return *this;
@@ -276,7 +276,7 @@ QueueService& QueueService::operator=(QueueService&& other) noexcept {
 
 QueueService::~QueueService() {
   const os::CancellationDisabled no_cancellation;
-  if (!state_.is_moved_from()) state_->abandon();
+  if (!state_.is_moved_from()) state_->abandon(NodeState::destructor_patience);
 }
 
 Result<Queue> QueueService::declare_queue(std::string_view name, const QueueDeclaration& declaration) {

@@ -159,6 +159,20 @@ void ExceptionGuard::untrack(std::span<const RequestPointer> requests) noexcept 
   }
 }
 
+std::vector<RequestPointer> ExceptionGuard::tracked(bool (*selects)(const Request&)) {
+  std::vector<RequestPointer> selected;
+  const std::lock_guard lock(mutex_);
+  for (const Request* request = oldest_; request != nullptr; request = request->tracking.newer) {
+    if (selects(*request)) selected.push_back(request->tracking.self);
+  }
+  return selected;
+}
+
+bool ExceptionGuard::is_tracked(const Request& request) noexcept {
+  const std::lock_guard lock(mutex_);
+  return request.tracking.self != nullptr;
+}
+
 /// Removes the request from the list of tracked requests. The caller must hold `mutex_`.
 RequestPointer ExceptionGuard::unlink(Request& request) noexcept {
   Request* const older = std::exchange(request.tracking.older, nullptr);

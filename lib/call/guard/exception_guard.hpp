@@ -96,6 +96,11 @@ class ExceptionGuard {
   /// Unregisters requests that the caller is about to complete, and skips any that are not tracked. The
   /// caller must be inside the guard.
   static void untrack(std::span<const RequestPointer> requests) noexcept;
+  /// Returns the registered requests that `selects` accepts, oldest first. Other threads are working on
+  /// them, so `selects` may read only the fields that stay constant after submission.
+  std::vector<RequestPointer> tracked(bool (*selects)(const Request&));
+  /// Returns whether a request that `tracked` has returned is still registered.
+  bool is_tracked(const Request& request) noexcept;
   /// Ends a request with node_failed after a failure. No component may still use the request or access it
   /// later.
   void end(const RequestPointer& request) const noexcept;

@@ -4,6 +4,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <future>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -13,6 +14,7 @@
 #include "integration/support/clustered.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/opened.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/eventually.hpp"
@@ -64,6 +66,47 @@ TEST_CASE("close stores the sends that were started before it (S93)", "[api]") {
   CHECK(stored == sends);
   Node reopened = Node::open(opened.options).value();
   CHECK(reopened.open_queue("jobs").value().statistics().value().ready == sends);
+}
+
+TEST_CASE("a destructor completes the sends and deletes that were started before it (S56)", "[api]") {
+  constexpr unsigned sends = 200;
+  const std::string way = GENERATE("node", "host", "guest", "remote");
+  INFO(way);
+  const FaultsUntilEnd end;
+  std::atomic<unsigned> stored = 0;
+  ServiceToClose opened(way);
+  const Queue queue = opened.service->create_queue("jobs").value();
+  REQUIRE(queue.send("old"));
+  const Delivery old = queue.receive().value().at(0);
+  faults().sync_delay = 10ms;
+  for (unsigned i = 0; i < sends; ++i)
+    queue.send_async("job", {}, [&](const Result<Sent>& sent) { stored += sent ? 1 : 0; });
+  queue.erase_async(old, {});
+  opened.service.reset();
+  faults().sync_delay = 0ms;
+  if (opened.server) opened.server->close();
+  opened.node.reset();
+  opened.host.reset();
+  Node reopened = Node::open(opened.options).value();
+  const QueueStatistics counts = reopened.open_queue("jobs").value().statistics().value();
+  REQUIRE(counts.ready == sends);
+  CHECK(counts.in_flight == 0);
+  CHECK(eventually([&] { return stored == sends; }));
+}
+
+TEST_CASE("a destructor gives up on a send that cannot end, and says so (S56)", "[api]") {
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<RecordedLog>();
+  std::promise<Error> answer;
+  {
+    Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+    const Queue queue = node.create_queue("jobs", {.max_messages = 1, .overflow = Overflow::block}).value();
+    REQUIRE(queue.send("first"));
+    queue.send_async("second", {.timeout = 1h},
+                     [&](const Result<Sent>& sent) { answer.set_value(sent.error()); });
+  }
+  CHECK(answer.get_future().get() == errc::closed);
+  CHECK(log->count(LogLevel::warning, "given up on 1 asynchronous") == 1);
 }
 
 TEST_CASE("no thread is left after a successful close (S93)", "[api][consumer]") {
