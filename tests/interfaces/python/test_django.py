@@ -1,5 +1,6 @@
 """Tests examples/django_backend with Django 6, and with the PostgreSQL whose programs are on the path."""
 
+import contextlib
 import os
 import signal
 import sys
@@ -10,9 +11,11 @@ from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import connection, transaction
 from django.tasks import default_task_backend, signals, task_backends
-from django.test import override_settings
+from django.test import TestCase, override_settings
 
 from support import PATIENCE, ROOT, TOOL, Case, Rig, wait_until
+
+import peerq
 
 EXAMPLE = ROOT / "examples/django_backend"
 # PostgreSQL refuses to run as root. Another user needs the capability to reach programs in root's folders.
@@ -77,6 +80,11 @@ class Tasks(Case):
     def configure(self, **options):
         self.enterContext(override_settings(TASKS=project.tasks_setting(**options)))
 
+    def own_service(self):
+        """Gives the backend an empty directory, and returns an operator's view of it."""
+        self.configure(DIRECTORY=self.directory / "data")
+        return self.open()
+
     def test_the_example_runs(self):
         self.assertEqual(self.start(sys.executable, EXAMPLE / "django_backend.py").finish(),
                          "shipped ice at attempt 1\nshipped apples at attempt 1\n")
@@ -125,6 +133,100 @@ class Tasks(Case):
                 project.note.enqueue(object())
             self.assertEqual(work(), [])
         self.assertEqual(work(), ["kept"])
+
+    def test_a_new_queue_takes_a_large_task(self):
+        with transaction.atomic():
+            project.note.enqueue("x" * 300_000)
+            project.note.enqueue("y")
+        self.assertEqual([len(each) for each in work()], [300_000, 1])
+
+    def test_a_task_above_the_stored_limit_rolls_the_transaction_back(self):
+        service = self.own_service()
+        project.note.enqueue("")  # The backend opens the queue before an operator changes it.
+        envelope = len(service.open_queue("default").list()[0].body)
+        for limit in (1_000, 2_048, 2**20):
+            service.queue("default", max_message_size=limit).purge()
+            with self.assertRaisesRegex(peerq.MessageTooLarge, "max_message_size"), transaction.atomic():
+                project.Order.objects.create(number=1)
+                project.note.enqueue("x" * (limit - envelope + 1))
+            with transaction.atomic():
+                project.note.enqueue("x" * (limit - envelope))
+            self.assertEqual(([len(each) for each in work()], stored_numbers()), ([limit - envelope], []))
+
+    def test_after_the_commit_every_send_is_tried_and_the_first_error_is_raised(self):
+        self.own_service().queue("mail", max_messages=0)
+        letter = project.note.using(queue_name="mail")
+        with self.assertLogs("peerq_tasks") as logs, self.assertRaises(peerq.QueueFull), transaction.atomic():
+            project.Order.objects.create(number=1)
+            with contextlib.suppress(LookupError), transaction.atomic():
+                project.note.enqueue("rolled back first")
+                raise LookupError
+            letter.enqueue("refused")
+            transaction.on_commit(transaction.atomic(lambda: project.note.enqueue("from a hook")))
+            project.note.using(run_after=datetime(9000, 1, 1, tzinfo=timezone.utc)).enqueue("invalid")
+            project.note.enqueue("kept")
+            with contextlib.suppress(LookupError), transaction.atomic():
+                project.note.enqueue("rolled back last")
+                raise LookupError
+        with transaction.atomic():
+            project.note.enqueue("next")
+        self.assertEqual((work(), stored_numbers()), (["from a hook", "kept", "next"], [1]))
+        self.assertEqual(len(logs.records), 2)
+
+    def test_a_test_of_the_project_can_run_the_sends_of_a_transaction(self):
+        with transaction.atomic():
+            project.note.enqueue("never")
+            with TestCase.captureOnCommitCallbacks(execute=True):
+                project.note.enqueue("captured")
+            transaction.set_rollback(True)
+        self.assertEqual(work(), ["captured"])
+
+    def test_a_sender_needs_only_the_right_to_send(self):
+        self.serve()
+        queue = self.open().queue("default")
+        self.add_user("ann", "a long password", "default send")
+        self.configure(ADDRESSES=self.address, SERVICE_OPTIONS={"user": "ann", "password": "a long password"})
+        with transaction.atomic():
+            project.note.enqueue("hello")
+        self.assertEqual(queue.statistics().ready, 1)
+
+    def test_a_deleted_queue_is_opened_again(self):
+        service = self.own_service()
+        project.note.enqueue("deleted with its queue")
+        for enqueue in (project.note.enqueue, transaction.atomic(project.note.enqueue)):
+            for is_created_again in (True, False):
+                service.delete_queue("default")
+                if is_created_again:
+                    service.queue("default")
+                enqueue("next")
+                self.assertEqual(work(), ["next"])
+
+    def test_a_worker_goes_on_after_the_deletion_of_its_queue(self):
+        worker = self.start(sys.executable, project.__file__, "peerq_worker", "--queue=mail")
+        store = project.store.using(queue_name="mail")
+        store.enqueue(1)
+        wait_until(stored_numbers, "the first task")
+        self.open(database.directory / "data").delete_queue("mail")
+        store.enqueue(2)
+        wait_until(lambda: stored_numbers() == [1, 2], "the second task")
+        worker.terminate()
+
+    def test_defaults_apply_only_to_a_new_queue(self):
+        def limits(name):
+            return [service.open_queue(name).options()[each] for each in ("max_receives", "max_message_size")]
+
+        service = self.own_service()
+        service.queue("mail", max_receives=3, max_message_size=1_000)
+        letter = project.note.using(queue_name="mail")
+        project.note.enqueue("new")
+        letter.enqueue("existing")
+        self.assertEqual((limits("default"), limits("mail")), (["10", "16MB"], ["3", "1000"]))
+        service.delete_queue("default")
+        named = {"max_receives": 5, "max_bytes": "1MB"}
+        self.configure(DIRECTORY=self.directory / "data", QUEUE_OPTIONS=named)
+        project.note.enqueue("new")
+        letter.enqueue("existing")
+        self.assertEqual((limits("default"), limits("mail")), (["5", "256KB"], ["5", "1000"]))
 
     def test_higher_priorities_run_first(self):
         priorities = [-100, -75, -50, -1, 0, 1, 21, 41, 61, 100]

@@ -86,5 +86,6 @@ class Command(BaseCommand):  # type: ignore[misc]
             raise CommandError(f"the BACKEND of TASKS[{alias!r}] is not peerq_tasks.PeerqBackend")
         if backend.queues and name not in backend.queues:
             raise CommandError(f"{name!r} is not among the QUEUES of TASKS[{alias!r}]")
-        backend.queue(name).work(functools.partial(handle_message, alias), concurrency=options["concurrency"],
-                                 idle_timeout=options["idle_timeout"])
+        handler = functools.partial(handle_message, alias)
+        backend.use_queue(name, lambda queue: queue.work(handler, concurrency=options["concurrency"],
+                                                         idle_timeout=options["idle_timeout"]))
