@@ -14,6 +14,7 @@ elif "--pool=eventlet" in sys.argv:
 
     eventlet.monkey_patch()
 
+import asyncio
 import builtins
 import contextlib
 import ctypes
@@ -33,6 +34,8 @@ from celery.worker import control, state
 from celery.worker.request import Request
 from kombu.common import Broadcast
 
+import peerq.celery  # noqa: F401
+
 PATIENCE = int(os.environ["PEERQ_TEST_PATIENCE"])
 
 
@@ -48,6 +51,13 @@ class ReportedRequest(Request):
 class SendsOnSuccess(Task):
     def on_success(self, retval, *_):
         send_step(self, retval)
+
+
+class SendsAfterReturn(Task):
+    def after_return(self, status, retval, *_):
+        if retval == "broken":
+            raise KeyError("the hook's own fault")
+        send_step(self, retval, catches=retval == "caught")
 
 
 class PositionalBackend(FilesystemBackend):
@@ -158,6 +168,12 @@ def send_before_run(task, args, **_):
         send_step(task, "prerun")
 
 
+@signals.task_success.connect
+def send_on_signal(sender, result, **_):
+    if (sender.name, result) == ("add", "signal"):
+        send_step(sender, result)
+
+
 def retry_elsewhere(task, number):
     if not task.request.retries:
         raise task.retry(countdown=0, queue="next")
@@ -181,6 +197,19 @@ def crash():
     os.kill(os.getpid(), signal.SIGKILL)
 
 
+def crash_once():
+    if not current_task.request.retries:
+        crash()
+    note("last crash_once")
+
+
+def leave(name):
+    note(name)
+    if name == "cancelled":
+        raise asyncio.CancelledError
+    sys.exit(3)
+
+
 def crash_in_shutdown():
     hold("shutdown")
     crash()
@@ -192,13 +221,16 @@ def make_app(**settings):
                      "beat_schedule": {"tick": {"task": "note", "schedule": 0.5, "args": ["tick"]}},
                      "broker_connection_timeout": PATIENCE, "worker_proc_alive_timeout": PATIENCE,
                      **settings})
-    for function in (note, add, now, work, step, note_failure, refuse, requeue):
+    for function in (note, add, now, work, step, note_failure, refuse, requeue, leave):
         app.task(function, name=function.__name__, shared=False)
-    for function in (hold, crash, crash_in_shutdown, pass_on_loss):
-        app.task(function, name=function.__name__, shared=False, Request=ReportedRequest)
+    for function in (hold, crash, crash_once, crash_in_shutdown, pass_on_loss):
+        app.task(function, name=function.__name__, shared=False, Request=ReportedRequest,
+                 default_retry_delay=0, max_retries=1)
     for function in (succeed_at_third_try, step_after_retry, send_step, send_among_others, retry_elsewhere):
         app.task(function, name=function.__name__, bind=True, shared=False)
     app.task(add, name="add_and_send", base=SendsOnSuccess, shared=False)
+    app.task(add, name="add_and_send_last", base=SendsAfterReturn, shared=False)
+    app.task(leave, name="leave_and_return", reject_on_worker_lost=True, shared=False)
     return app
 
 
@@ -258,8 +290,6 @@ def fork_workers(app):
     import celery.bin.celery
     import celery.concurrency.prefork
     import celery.worker.consumer  # noqa: F401
-
-    import peerq.celery  # noqa: F401
 
     set_child_subreaper = 36  # The pool's orphans must be reaped even if process 1 does not do that.
     ctypes.CDLL(None).prctl(set_child_subreaper, 1, 0, 0, 0)

@@ -2,6 +2,7 @@
 
 import re
 import sys
+import textwrap
 import time
 import unittest
 
@@ -103,8 +104,85 @@ class Limits:
                                          for each in ("chain", "chord")))
 
 
-class Prefork(Refusals, Limits, AttemptCase):
+class Exits:
+    def test_a_task_that_exits_counts_as_a_lost_child(self):
+        self.service.queue("celery", max_receives=2)
+        self.start_worker()
+        self.task["leave"].s("exit").on_error(self.errback("exit")).delay()
+        self.task["leave"].delay("cancelled")
+        self.task["leave_and_return"].delay("again")
+        self.assertNotIn(None, [each.last_error for each in self.parked(3)])
+        self.wait_for_line("failed exit")
+        self.assertCountEqual(self.record(), ["exit", "failed exit", "cancelled", "again", "again"])
+        self.assertEqual(self.tasks.statistics().deleted, 0)
+
+
+class Hooks:
+    def test_a_refused_send_of_a_hook_or_a_receiver_returns_its_task(self):
+        self.service.queue("next", max_messages=0)
+        self.start_worker(worker_deduplicate_successful_tasks=True)
+        self.task["add_and_send"].delay("on_", "success")
+        self.task["add_and_send_last"].delay("after_", "return")
+        self.task["add"].delay("sig", "nal")
+        for name in ("caught", "broken"):
+            self.task["add_and_send_last"].delay(name, "")
+        wait_until(lambda: all("QueueFull" in (each.last_error or "") for each in self.tasks.list()),
+                   "the end of each first attempt")
+        self.assertEqual(self.tasks.statistics().deleted, 2)
+        self.service.queue("next", max_messages=100)
+        self.check_ends("last on_success", "last after_return", "last signal")
+
+
+class Spawning(CeleryCase):
+    def start_pool(self, acks_late):
+        """Only newer versions have a setting for it."""
+        choice = ("app.conf.worker_pool_start_method = 'spawn'" if celery.VERSION >= (5, 7) else
+                  "billiard.set_start_method('spawn')")
+        self.write("spawned.py", textwrap.dedent(f"""
+            import billiard, celery, peerq.celery
+            app = celery.Celery(broker="peerq://data", worker_proc_alive_timeout={PATIENCE})
+            {choice}
+
+            @app.task(name="note", acks_late={acks_late})
+            def note(line):
+                print(line, file=open("record", "a"), flush=True)
+        """))
+        return self.module("celery", "-A", "spawned", "worker", "--concurrency=1", "--without-mingle")
+
+    def test_late_acks_are_refused_before_a_task_is_taken(self):
+        queue = self.queue()
+        self.app().tasks["note"].delay("first")
+        self.assertRegex(self.start_pool(acks_late=True).finish(1), "NotSupported.*'fork'")
+        self.assertEqual((queue.statistics().ready, queue.statistics().received), (1, 0))
+
+    if celery.VERSION >= (5, 7):
+        def test_a_chain_runs_without_late_acks(self):
+            note = self.app().tasks["note"]
+            (note.si("first") | note.si("last")).delay()
+            self.start_pool(acks_late=False)
+            self.wait_for_line("last")
+
+
+class Solo(Exits, AttemptCase):
+    pool = "solo"
+
+
+class Prefork(Refusals, Limits, Exits, Hooks, AttemptCase):
     limits = ("time_limit", "soft_time_limit")
+
+    if celery.VERSION >= (5, 7):
+        def test_the_task_of_a_lost_child_is_deleted_only_if_its_retry_is_stored(self):
+            self.start_worker(task_retry_on_worker_lost=True)
+            self.task["crash_once"].delay()
+            self.wait_for_line("last crash_once")
+            wait_until(lambda: not self.tasks.statistics().in_flight, "the end of both tasks")
+            self.assertEqual(self.tasks.statistics().deleted, 2)
+            self.task["crash"].delay()  # Its only retry is lost too.
+            self.assertIn('"retries": 1', self.parked(1)[0].text)
+            self.service.queue("celery", max_messages=2)
+            self.task["crash_once"].delay()  # Its retry finds no room.
+            self.parked(2)
+            self.assertEqual(self.tasks.statistics().deleted, 3)
 
     def test_the_task_of_a_lost_child_is_parked_after_its_errback_is_stored(self):
         self.start_worker(default_timeout=1)
@@ -144,15 +222,14 @@ class Prefork(Refusals, Limits, AttemptCase):
         wait_until(lambda: self.tasks.statistics().deleted, "the ack")
 
 
-class Threads(Refusals, AttemptCase):
+class Threads(Refusals, Exits, Hooks, AttemptCase):
     pool = "threads"
 
-    def test_a_refused_send_is_noticed_in_a_hook_in_a_group_of_errors_and_with_a_custom_backend(self):
+    def test_a_refused_send_is_noticed_in_a_group_of_errors_and_with_a_custom_backend(self):
         self.service.queue("next", max_messages=0)
         self.start_worker("positional", worker_deduplicate_successful_tasks=True)
         (self.step.s("chain", "first") | self.step.s("last").set(queue="next")).delay()
-        self.task["add_and_send"].delay("ho", "ok")
-        ends = ["last chain", "last hook"]
+        ends = ["last chain"]
         if sys.version_info >= (3, 11):
             self.task["send_among_others"].delay("group")
             ends.append("last group")
@@ -173,7 +250,7 @@ class Threads(Refusals, AttemptCase):
         self.assertEqual(result.get(PATIENCE), "chord")
 
 
-class Gevent(Refusals, Limits, AttemptCase):
+class Gevent(Refusals, Limits, Exits, AttemptCase):
     pool = "gevent"
     limits = ("time_limit",)
 

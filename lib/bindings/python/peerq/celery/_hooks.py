@@ -1,7 +1,8 @@
 """Tells each attempt what Celery does with its task.
 
 Signals mark the run of a task. Celery sends none for a hard time limit or for a requeue after a lost child,
-and none before it announces a failure, so those public methods of `Request` and `Backend` are wrapped.
+none before it announces a failure, and none for an error that it only logs. So those public methods of
+`Request`, `Backend`, the pool and the loggers are wrapped.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from .._errors import chain_of
+from .._errors import NotSupported, chain_of
 from .._message import _describe
 from .._warnings import warn
 from ._attempts import Attempt, attempt_of, forget_success, reports
@@ -52,6 +53,9 @@ def _watch_runs() -> None:
     signals.worker_init.connect(_on_worker_init)
     signals.task_prerun.connect(_on_prerun)
     signals.task_postrun.connect(_on_postrun)
+    signals.task_retry.connect(_on_retry)
+    for module in ("celery.app.trace", "celery.utils.dispatch.signal"):
+        _wrap(importlib.import_module(module).logger, "exception", _on_logged_error)
     backend_class = importlib.import_module("celery.backends.base").Backend
     _wrap(backend_class, "mark_as_failure", _mark_as_failure)
     _wrap(backend_class, "mark_as_retry", _announce)
@@ -63,6 +67,10 @@ def _watch_runs() -> None:
 def _watch_requests(request_class: Any) -> None:
     _wrap(request_class, "on_failure", _on_failure)
     _wrap(request_class, "on_timeout", _on_timeout)
+    _wrap(request_class, "acknowledge", _acknowledge)
+    pool_class = importlib.import_module("celery.concurrency.base").BasePool
+    _wrap(pool_class, "start", _start_pool)
+    _wrap(pool_class, "apply_async", _run_in_pool)
 
 
 def _attempt_in(context: Any) -> Attempt | None:
@@ -89,6 +97,36 @@ def _on_worker_init(**_: object) -> None:
     reports.open()
 
 
+def _start_pool(original: Callable[..., object], pool: Any) -> object:
+    """A spawned child has neither these hooks nor the pipe for its reports."""
+    prefork = sys.modules.get("celery.concurrency.prefork")
+    if prefork is not None and isinstance(pool, prefork.TaskPool) and pool.app is not None:
+        is_forking = pool.forking_enable and sys.modules["billiard"].get_start_method() == "fork"
+        if not is_forking and _has_late_acks_on_peerq(pool.app):
+            raise NotSupported("with late acks, the prefork pool must fork its children, or a refused send "
+                               "would break a chain; use the start method 'fork' (worker_pool_start_method), "
+                               "or another pool, such as --pool=threads")
+    return original(pool)
+
+
+def _has_late_acks_on_peerq(app: Any) -> bool:
+    with app.connection_for_read() as connection:
+        is_peerq = connection.transport.driver_type == "peerq"
+    return is_peerq and any(task.acks_late for task in app.tasks.values())
+
+
+def _run_in_pool(original: Callable[..., object], pool: Any, *arguments: object, **keywords: Any) -> object:
+    """If a task exits, a pool without children passes the loss to the callback for results, which fails."""
+    def on_end(result: object) -> object:
+        is_lost = isinstance(result, sys.modules["billiard.einfo"].ExceptionInfo)
+        return request.on_failure(result) if is_lost else request.on_success(result)
+
+    request: Any = getattr(keywords.get("callback"), "__self__", None)
+    if isinstance(request, sys.modules["celery.worker.request"].Request) and _unsettled_attempt(request):
+        keywords["callback"] = on_end
+    return original(pool, *arguments, **keywords)
+
+
 def _on_prerun(task: Any, **_: object) -> None:
     if not task.request.is_eager:
         attempt = _late_attempt(task)
@@ -106,6 +144,21 @@ def _on_postrun(task: Any, retval: object, **_: object) -> None:
     if attempt is not None and isinstance(retval, sys.modules["celery.exceptions"].Reject):
         if isinstance(retval.reason, BaseException) and not retval.requeue:
             _blame(attempt, retval.reason)
+
+
+def _on_logged_error(original: Callable[..., object], *arguments: object, **keywords: object) -> object:
+    """Celery only logs the error of a signal's receiver, and since 5.7 of `on_success` or `after_return`."""
+    task = sys.modules["celery._state"].get_current_worker_task()
+    if task is not None and not task.request.is_eager and (attempt := _late_attempt(task)) is not None:
+        _blame(attempt, sys.exc_info()[1])
+    keywords.setdefault("stacklevel", 3)  # The record names Celery's line.
+    return original(*arguments, **keywords)
+
+
+def _on_retry(request: Any, **_: object) -> None:
+    """With `task_retry_on_worker_lost`, a stored retry takes the place of a lost task."""
+    if (attempt := _attempt_in(request)) is not None:
+        attempt.loss = None
 
 
 def _sender_for(backend: Any, context: Any) -> Sender | None:
@@ -169,20 +222,36 @@ def _unsettled_attempt(request: Any) -> Attempt | None:
 
 def _on_failure(original: Callable[..., object], request: Any, exc_info: Any, *arguments: object,
                 **keywords: object) -> object:
+    if (attempt := _unsettled_attempt(request)) is None:
+        return original(request, exc_info, *arguments, **keywords)
     exceptions = sys.modules["celery.exceptions"]
     exception = getattr(exc_info.exception, "exc", exc_info.exception)  # billiard 4 wraps it.
-    attempt = _unsettled_attempt(request)
+    # billiard 4.3 reports SystemExit and its like, where older versions report the loss of the child.
+    is_lost = isinstance(exception, exceptions.WorkerLostError) or not isinstance(exception, Exception)
+    is_timeout = isinstance(exception, exceptions.TimeLimitExceeded)
     # A task can also raise these exceptions itself, as from the result of another task.
     is_from_pool = not keywords.get("return_ok")
-    if attempt is not None and is_from_pool:
-        if isinstance(exception, exceptions.WorkerLostError):
-            attempt.loss = _describe(exception)
-        elif isinstance(exception, exceptions.TimeLimitExceeded):
-            attempt.note_time_limit()
-    if attempt is not None and isinstance(exception, (exceptions.WorkerLostError,
-                                                      exceptions.TimeLimitExceeded)):
+    if is_from_pool and is_lost:
+        attempt.loss = _describe(exception)
+    elif is_from_pool and is_timeout:
+        attempt.note_time_limit()
+    if is_lost or is_timeout:
         _count_requeue(attempt, request, exception)
-    return original(request, exc_info, *arguments, **keywords)
+    # Celery acknowledges a lost task before it sends the errbacks, or announces the retry.
+    attempt.begin_background_send()
+    try:
+        return original(request, exc_info, *arguments, **keywords)
+    finally:
+        attempt.end_background_send()
+
+
+def _acknowledge(original: Callable[..., object], request: Any) -> object:
+    """If Celery has only logged a failed send, it counts the task as a success and would skip its repeat."""
+    if request.app.conf.worker_deduplicate_successful_tasks:
+        if (attempt := _unsettled_attempt(request)) is not None and attempt.will_repeat():
+            sys.modules["celery.worker.state"].successful_requests.discard(request.id)
+            forget_success(request.task.backend, request.id)
+    return original(request)
 
 
 def _on_timeout(original: Callable[..., object], request: Any, soft: bool, timeout: float) -> object:
