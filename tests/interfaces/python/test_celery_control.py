@@ -75,7 +75,7 @@ class Commands(ControlCase):
         self.tool("cluster", "credentials", "cluster.pem", "127.0.0.1")
         cluster = self.start_cluster("tls", "--credentials-file", "cluster.pem", "--auto-join")
         joined = ",".join(cluster.addresses)
-        url = f"peerq.celery:Transport+{joined}?credentials_file=cluster.pem&call_timeout={PATIENCE}s"
+        url = f"peerq+{joined}?credentials_file=cluster.pem&call_timeout={PATIENCE}s"
         self.worker("--hostname=one@test", broker_url=url, broker_transport=None)
         cluster.leader().kill()
         probe = self.celery("inspect", "ping", "--destination=one@test", f"--timeout={PATIENCE}",

@@ -3,7 +3,9 @@
 Without redis-server beside the interpreter, as outside conda-forge, a second directory is the old broker.
 """
 
+import os
 import re
+import signal
 import unittest
 
 from support import PATIENCE, ROOT, Case
@@ -11,6 +13,18 @@ from support import PATIENCE, ROOT, Case
 
 MANUAL = (ROOT / "docs/manual/interfaces/celery.md").read_text(encoding="utf-8")
 _, PAGE = MANUAL.split("## Moving from Redis")
+HELD_TASK = """
+import celery.signals, celery.worker.state, os, time
+
+@celery.signals.heartbeat_sent.connect
+def report(**_):
+    print(f"{len(celery.worker.state.active_requests)} active tasks")
+
+@app.task
+def hold():
+    while not os.path.exists("go"):
+        time.sleep(0.02)
+"""
 
 
 class Moving(Case):
@@ -20,7 +34,7 @@ class Moving(Case):
     def test_the_commands_of_the_page(self):
         application, chord = re.findall(r"^```python\n(.*?)^```", PAGE, re.M | re.S)
         self.write("shop.py", application)
-        old = self.start_redis() or "peerq.celery:Transport+peerq://old"
+        old = self.start_redis() or "peerq://old"
         self.python("""
             import shop, sys
             shop.app.conf.broker_url = sys.argv[1]
@@ -43,6 +57,19 @@ class Moving(Case):
         probe = self.module(*self.command("celery .* ping"), f"--timeout={PATIENCE}")
         self.assertIn("pong", probe.finish())
         self.tool(*self.command("peerq --dir")[1:])
+
+    def test_stopping_the_unit_lets_a_running_task_finish(self):
+        application = re.search(r"^```python\n(.*?)^```", PAGE, re.M | re.S)[1]
+        self.write("shop.py", application + HELD_TASK)
+        self.python("import shop; shop.hold.delay()").finish()
+        worker = self.module("celery", *self.command("ExecStart=")[1:], "--concurrency=1")
+        worker.wait_for("1 active tasks")  # At a shutdown, the pool forgets a task whose start it missed.
+        signals_all = self.command("KillMode=") != ["KillMode=mixed"]
+        (os.killpg if signals_all else os.kill)(worker.pid, signal.SIGTERM)
+        worker.wait_for("Warm shutdown")
+        self.write("go")
+        worker.finish()
+        self.assertEqual(self.open("jobs.peerq").open_queue("celery").statistics().deleted, 1)
 
 
 if __name__ == "__main__":

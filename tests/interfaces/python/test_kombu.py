@@ -18,6 +18,10 @@ import kombu.exceptions
 import peerq
 import peerq.celery
 
+PREFIXES = ["peerq"]
+if kombu.VERSION < (5, 7):  # Later versions refuse an import path in a URL.
+    PREFIXES += ["peerq.celery:Transport", "peerq.celery.Transport"]
+
 
 def publish(connection, body, routing_key="jobs", **options):
     connection.Producer().publish(body, routing_key=routing_key, **options)
@@ -82,13 +86,13 @@ class Urls(KombuCase):
     def test_the_import_paths_of_the_releases(self):
         for name in ("Channel", "Transport"):
             self.assertIs(pickle.loads(f"cpeerq.celery\n{name}\n.".encode()), getattr(peerq.celery, name))
-        for scheme in ("peerq", "peerq.celery:Transport+peerq", "peerq.celery.Transport+peerq"):
+        for scheme in ("peerq", *(f"{prefix}+peerq" for prefix in PREFIXES)):
             with pickle.loads(pickle.dumps(kombu.Connection(f"{scheme}://{self.directory}/data"))) as copy:
                 publish(copy, scheme)
             self.assertEqual(take_all(self.connect()), [scheme])
 
     def test_a_url_that_names_the_transport_hides_its_password(self):
-        for prefix in ("peerq.celery:Transport", "peerq.celery.Transport"):
+        for prefix in PREFIXES:
             url = f"{prefix}+tls://ann:secret@127.0.0.1:1"
             self.assertEqual(kombu.Connection(url).as_uri(), url.replace("secret", "**"))
             with self.assertRaisesRegex(peerq.InvalidArgument, r"ann:\*\*@"):
@@ -96,10 +100,11 @@ class Urls(KombuCase):
 
     def test_a_list_of_urls_that_name_the_transport(self):
         self.serve()
-        urls = ";".join(f"peerq.celery:Transport+{self.address}{end}" for end in (".missing", ""))
-        with kombu.Connection(urls, connect_timeout=PATIENCE) as connection, connection.clone() as clone:
-            publish(clone, "hello")
-            self.assertEqual(take_all(connection), ["hello"])
+        for prefix in PREFIXES:
+            urls = ";".join(f"{prefix}+{self.address}{end}" for end in (".missing", ""))
+            with kombu.Connection(urls, connect_timeout=PATIENCE) as connection, connection.clone() as clone:
+                publish(clone, "hello")
+                self.assertEqual(take_all(connection), ["hello"])
 
     def test_paths(self):
         self.enter_directory()

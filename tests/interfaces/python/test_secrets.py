@@ -125,7 +125,7 @@ class Secrets(CeleryCase):
 
     def use_celery(self):
         options = {"tls_authority": str(self.directory / "tls.crt")}
-        url, address = [f"peerq.celery:Transport+{each}" for each in (self.url, self.address)]
+        url, address = [f"peerq+{each}" for each in (self.url, self.address)]
         logins = {"url": {"broker_url": url},
                   "list": {"broker_url": [url, f"{address}?password={PASSWORD}"],
                            "broker_read_url": f"{url};{url}", "broker_write_url": url},

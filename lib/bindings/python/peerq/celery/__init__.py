@@ -1,9 +1,10 @@
 """A kombu transport, with which Celery uses a directory, a server or a cluster.
 
-    app = Celery(broker="peerq://jobs.peerq", broker_transport="peerq.celery:Transport", task_acks_late=True)
+    import peerq.celery
 
-Importing this module registers the scheme `peerq`, so that `broker_transport` can be left out.
-See docs/manual/interfaces/celery.md.
+    app = Celery(broker="peerq://jobs.peerq", task_acks_late=True)
+
+The import registers the scheme `peerq`. See docs/manual/interfaces/celery.md.
 
 Settings:
 - A relative directory is resolved at its first use. A list of URLs means the same as addresses that are
@@ -21,6 +22,9 @@ Tasks:
   `max_receives`, that time is up to 2 s after one death. After several deaths, or at the task's last attempt,
   it lasts until the task has ended. Without `max_receives`, it is up to 2 s after several deaths, and there
   is no restriction after one. A worker reads `max_receives` when it starts.
+- With `task_acks_late`, a task whose child dies after it has stored its result is dead-lettered or parked by
+  Celery 5.7, even with `task_reject_on_worker_lost`, because a chord's callback may still be unsent. So is a
+  lost task whose retry could not be sent.
 - A starting worker learns from the others which tasks are revoked. A worker with a package that has no remote
   control shares the task queues with the others.
 - A worker sends events and replies in the background. With the threads pool, Celery 5.2 itself discards a

@@ -15,7 +15,7 @@ from .._passwords import hide_password
 from .._service import Service, _absolute, connect, open
 from .._warnings import warn
 
-# kombu does not remove this prefix from the URLs of a list.
+# Before version 5.7, kombu allows this prefix, but does not remove it from the URLs of a list.
 _TRANSPORT = r"peerq\.celery[:.]Transport\+"
 _SERVER = re.compile(r"(?:peerq\+|peerq://)?(tcp|tls|shm)://(.*)", re.I | re.S)
 _DIRECTORY = re.compile(r"peerq://(.*)", re.I | re.S)
@@ -136,7 +136,7 @@ class Settings:
         directory = _DIRECTORY.fullmatch(place)
         if directory is None or _is_address(directory[1]):
             raise InvalidArgument(f"the broker URL {hide_password(url)!r} must be peerq://DIRECTORY, or the "
-                                  "address of a server, such as tls://HOST:PORT or tcp://HOST:PORT")
+                                  "address of a server, such as peerq+tls://HOST:PORT")
         self._directory = _absolute(unquote(directory[1]), "the directory of the broker URL")
 
     def _read_server(self, scheme: str, rest: str) -> None:
