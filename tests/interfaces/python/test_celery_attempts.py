@@ -152,7 +152,9 @@ class Spawning(CeleryCase):
     def test_late_acks_are_refused_before_a_task_is_taken(self):
         queue = self.queue()
         self.app().tasks["note"].delay("first")
-        self.assertRegex(self.start_pool(acks_late=True).finish(1), "NotSupported.*'fork'")
+        worker = self.start_pool(acks_late=True)
+        worker.wait()  # Celery 5.2 ends with the status 0 after any such error.
+        self.assertRegex(worker.output(), "NotSupported.*'fork'")
         self.assertEqual((queue.statistics().ready, queue.statistics().received), (1, 0))
 
     if celery.VERSION >= (5, 7):
