@@ -82,7 +82,7 @@ class Keeper:
         self._bindings = bindings
         self._fanout = fanout
         self._reminders = Reminders(queues, bindings, fanout)
-        self._removals: dict[str, threading.Thread] = {}
+        self._removals: dict[str, threading.Event] = {}
         self._sweep_at = -math.inf
         self._warnings: set[str] = set()
         self._wakeup = threading.Event()
@@ -92,8 +92,8 @@ class Keeper:
 
     def wait_for_removal(self, name: str) -> None:
         """Call it before a name is used again."""
-        if removal := self._removals.get(name):
-            removal.join()
+        if removed := self._removals.get(name):
+            removed.wait()
 
     def establish(self, inbox: Inbox) -> None:
         """Creates and binds the queue in the caller's thread."""
@@ -114,11 +114,12 @@ class Keeper:
         self._wakeup.set()
         if inbox.lifetime is None or inbox.queue is None:
             return
+        removed = threading.Event()  # With eventlet on Python 3.13 or newer, a join raises at its timeout.
         with self._lock:
-            if (removal := start_daemon("peerq removal", lambda: self._remove(inbox))) is None:
+            if start_daemon("peerq removal", lambda: self._remove(inbox, removed)) is None:
                 return
-            self._removals[inbox.name] = removal
-        removal.join(_REMOVAL_PATIENCE_SECONDS)
+            self._removals[inbox.name] = removed
+        removed.wait(_REMOVAL_PATIENCE_SECONDS)
 
     def report_loss(self, inbox: Inbox, error: Error) -> None:
         """The queue cannot be read. The keeper restores it as soon as it can."""
@@ -169,11 +170,14 @@ class Keeper:
         inbox.queue = queue
         inbox.on_restored()
 
-    def _remove(self, inbox: Inbox) -> None:
-        with inbox.lock, contextlib.suppress(Error):
-            self._reminders.remove_queue(inbox.reminder)
-        with self._lock:
-            self._removals.pop(inbox.name, None)
+    def _remove(self, inbox: Inbox, removed: threading.Event) -> None:
+        try:
+            with inbox.lock, contextlib.suppress(Error):
+                self._reminders.remove_queue(inbox.reminder)
+            with self._lock:
+                self._removals.pop(inbox.name, None)
+        finally:
+            removed.set()
 
     def _wake(self) -> None:
         self._wakeup.set()

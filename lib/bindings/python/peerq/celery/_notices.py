@@ -76,6 +76,8 @@ class Notices:
         self._events: collections.deque[Notice] = collections.deque(maxlen=_WAITING_MAX)
         self._results: collections.deque[_Result] = collections.deque()
         self._thread: threading.Thread | None = None
+        # With eventlet on Python 3.13 or newer, a join of the thread would raise at its timeout.
+        self._thread_ended = threading.Event()
 
     def send(self, notice: Notice) -> None:
         with self._lock:
@@ -100,18 +102,19 @@ class Notices:
         with self._lock:
             if self._thread is None:
                 self._progress_at = time.monotonic()
+                self._thread_ended = threading.Event()
                 self._thread = start_daemon("peerq notices", self._run)
 
     def flush(self) -> None:
         """Waits until all notices are sent, unless the server does not answer."""
         deadline = time.monotonic() + _FLUSH_SECONDS
-        while (thread := self._thread) is not None:
+        while self._thread is not None:
             seconds = min(deadline, self._progress_at + _STALL_SECONDS) - time.monotonic()
             if seconds <= 0:
                 if self._results:
                     warn("%d results are not stored yet, and are lost if the worker ends", len(self._results))
                 return
-            thread.join(seconds)
+            self._thread_ended.wait(seconds)
 
     def _run(self) -> None:
         process = os.getpid()  # A greenlet survives a fork.
@@ -161,6 +164,7 @@ class Notices:
                 return self._results[0]
             if not self._events:
                 self._thread = None
+                self._thread_ended.set()
                 return []
             batch = [self._events.popleft()]
             size = len(batch[0].body)
