@@ -1,9 +1,5 @@
 #!/bin/sh
-# Formats every source file of the project, or the given files.
+# Formats the C and C++ sources of the project, or those among the given files.
 set -eu
 cd "$(dirname "$0")/../.."
-if [ $# -gt 0 ]; then
-  clang-format-22 -i "$@"
-else
-  git ls-files -co --exclude-standard -- '*.hpp' '*.ipp' '*.cpp' '*.c' | xargs clang-format-22 -i
-fi
+git ls-files -co --exclude-standard -- "$@" | grep -E '\.(hpp|ipp|cpp|c)$' | xargs -r clang-format-22 -i
