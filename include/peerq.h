@@ -123,7 +123,7 @@ enum {
    * (peerq_results_record) has the field group_parked. If that is 1, the reject has parked the FIFO group
    * instead. The group's later messages are then no longer leased, so neither process nor ack them. */
   PEERQ_REJECT = 4,
-  PEERQ_EXTEND = 5,  /**< Makes its lease end `visibility_timeout` (a required option) from now. */
+  PEERQ_EXTEND = 5, /**< Makes its lease end `visibility_timeout` (a required option) from now. */
   /** Returns it after its job failed. It waits as the queue's retry policy says, by default for a delay
    * that starts at 1 s and doubles. On a full disk, it returns without its reason. Options: reason;
    * quiet, which omits the library's warning; and either `cause` or `exit_status`.
@@ -612,8 +612,9 @@ int peerq_queue_remove_schedule(peerq_queue* queue, const char* name, const peer
 
 /** Reads a page of the groups that have messages, or are paused or parked. Options: after, max_groups, and
  * state (parked or paused). The page has the field next (optional) and the list "groups", whose items have
- * the fields group_id, messages, ready, in_flight, open, paused, parked, held_until_ms (optional) and
- * blocked_by (optional: the id of the message at which a FIFO group has stopped). */
+ * the fields group_id, messages, ready, in_flight, open, paused, parked, held_until_ms (optional),
+ * blocked_by (optional: the id of the message at which a FIFO group has stopped), parked_by_failure and
+ * last_error (of that message). */
 int peerq_queue_list_groups(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                             peerq_error** error);
 int peerq_queue_pause_group(peerq_queue* queue, const void* group_id, size_t size,
@@ -625,6 +626,10 @@ int peerq_queue_park_group(peerq_queue* queue, const void* group_id, size_t size
 /** Also resets the receive count of the group's first message. */
 int peerq_queue_resume_parked_group(peerq_queue* queue, const void* group_id, size_t size,
                                     const peerq_options* options, peerq_error** error);
+/** Resumes every group that a failure has parked, and with the option all_groups the other parked ones too.
+ * `resumed` may be NULL. */
+int peerq_queue_resume_parked_groups(peerq_queue* queue, const peerq_options* options, uint64_t* resumed,
+                                     peerq_error** error);
 
 /** Topics share their names with queues. A missing one is PEERQ_QUEUE_NOT_FOUND.
  *

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "peerq/base/export.hpp"
@@ -34,6 +35,10 @@ PEERQ_API Result<std::vector<Result<Sent>>> send_with_pasts(const Queue& queue,
                                                             std::span<const Message> messages,
                                                             std::span<const MessagePast> pasts,
                                                             const BatchOptions& options = {});
+
+/// As `Queue::park_group`, but the group counts as parked by the failure of its first message, which may
+/// arrive later (S63). With a server or a peer of 0.6.0, it is the same as `Queue::park_group`.
+PEERQ_API Result<void> park_failed_group(const Queue& queue, std::string_view group_id);
 
 }  // namespace peerq
 

@@ -151,7 +151,8 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// Each batch of 1,000 ids is one change, with its own timeout. **Errors** outcome_unknown also if a batch
   /// fails after others have kicked messages; batch_too_large: more than 1,000 ids in a session request.
   Result<std::uint64_t> kick(std::span<const MessageId> ids) const;
-  /// Kicks up to `max_messages` (1 to 1,000) parked messages and returns their number.
+  /// Kicks up to `max_messages` (1 to 1,000) parked messages and returns their number. Parked groups stay
+  /// parked: see `resume_parked_groups`.
   Result<std::uint64_t> kick_all(std::uint32_t max_messages = 1'000) const;
   /// Ends the retry delays of these messages, and returns how many had one (S124). They keep their receive
   /// counts. Other messages are skipped, also those that their sender has delayed. Batches are as for `kick`.
@@ -205,11 +206,15 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// Stops deliveries of this group only.
   Result<void> pause_group(std::string_view group_id) const;
   Result<void> resume_group(std::string_view group_id) const;
-  /// Parks the group, as if its first message had used up its attempts under `Poison::park_group` (S45).
+  /// Parks the group until you resume it, even if a failure has parked it and that message expires (S63).
   /// **Errors** not_supported: the queue is not FIFO.
   Result<void> park_group(std::string_view group_id) const;
   /// Unparks the group and resets the receive count of its first message.
   Result<void> resume_parked_group(std::string_view group_id) const;
+  /// Does so for every group that a failure has parked, and returns their number. Each group is one change,
+  /// with its own timeout. A user needs the rights `look` and `manage`. **Errors** outcome_unknown also if a
+  /// change fails after others; not_supported in a session request.
+  Result<std::uint64_t> resume_parked_groups(const ResumeGroupsOptions& options = {}) const;
 
   // Non-blocking forms of the calls above. `answer` is called exactly once. If it is empty, the call is still
   // made, and its result is discarded.

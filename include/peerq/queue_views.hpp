@@ -184,9 +184,14 @@ struct GroupSummary {
   bool parked = false;
   /// In a FIFO queue: when the retry delay of the group's first message ends.
   std::optional<std::chrono::system_clock::time_point> held_until = {};
-  /// The ready message at which the group has stopped, if it is parked or has `held_until`. `Queue::get`
-  /// tells why.
+  /// The ready message at which the group has stopped, if it is parked or has `held_until`.
   std::optional<MessageId> blocked_by = {};
+  /// A failed message has parked the group, which continues when that message expires (S63). It is false
+  /// after `Queue::park_group`, and if the group was parked by 0.6.0 or in a cluster that still had such a
+  /// peer.
+  bool parked_by_failure = false;
+  /// The last error of the message `blocked_by`. A server of 0.6.0 leaves it empty.
+  std::string last_error = {};
 };
 
 struct ListGroupsOptions {
@@ -196,6 +201,11 @@ struct ListGroupsOptions {
   std::string after = {};
   /// The size of the page: 1 to 1,000, and 100 by default.
   std::size_t max_groups = limits::page_default;
+};
+
+struct ResumeGroupsOptions {
+  /// Also resumes the parked groups that are not `GroupSummary::parked_by_failure`.
+  bool all_groups = false;
 };
 
 struct GroupPage {

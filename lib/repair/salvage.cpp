@@ -332,7 +332,8 @@ class SalvageLoader final : public storage::SalvageSink {
     const auto queue = node_.open_queue(name_of(id));
     if (!queue) return queue.error();
     auto done = group.paused ? queue->pause_group(group.name) : Result<void>();
-    return done && group.parked ? queue->park_group(group.name) : done;
+    if (!done || !group.parked) return done;
+    return group.parked_by_failure ? park_failed_group(*queue, group.name) : queue->park_group(group.name);
   }
 
   Result<void> put_schedule(const Schedule& schedule) {

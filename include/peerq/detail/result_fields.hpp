@@ -100,7 +100,7 @@ void list_fields(MaybeConst<Drained> auto& self, auto visit) { visit(PEERQ_FIELD
 void list_fields(MaybeConst<GroupSummary> auto& self, auto visit) {
   visit(PEERQ_BYTES(group_id), PEERQ_FIELD(messages), PEERQ_FIELD(ready), PEERQ_FIELD(in_flight),
         PEERQ_FIELD(open), PEERQ_FIELD(paused), PEERQ_FIELD(parked), PEERQ_FIELD(held_until),
-        PEERQ_FIELD(blocked_by));
+        PEERQ_FIELD(blocked_by), PEERQ_FIELD(parked_by_failure), PEERQ_BYTES(last_error));
 }
 void list_fields(MaybeConst<GroupPage> auto& self, auto visit) {
   visit(PEERQ_FIELD(groups), PEERQ_BYTES(next), PEERQ_FIELD(missing_shards));

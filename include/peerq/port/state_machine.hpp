@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -168,6 +169,10 @@ class QueueMachine : public StateMachine {
   virtual std::size_t take_peak_bytes() noexcept = 0;
   /// Unlike `facts`, it reads no message.
   virtual engine::ParkedCounts parked(QueueId queue) = 0;
+  /// When an entry with these commands can first lead to a group that a failure parks; `now` if it may
+  /// itself.
+  virtual std::optional<LeaseTime> earliest_parking(std::span<const engine::Command> commands,
+                                                    LeaseTime now) = 0;
   /// Up to `max` queues whose ids follow `after`, including deleted ones that still have rows.
   virtual std::vector<engine::Configure> queues_after(QueueId after, std::size_t max) = 0;
   /// Up to `max` schedules of any queue whose keys follow `after`.

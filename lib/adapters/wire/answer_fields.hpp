@@ -128,6 +128,8 @@ void map_fields(auto io, auto& group) {
   io.field(&In::getParked, &Out::setParked, group.parked);
   if (io.has(&In::hasBlockedBy, group.blocked_by))
     io.nested(&In::getBlockedBy, &Out::initBlockedBy, *group.blocked_by);
+  io.field(&In::getParkedByFailure, &Out::setParkedByFailure, group.parked_by_failure);
+  io.blob(&In::getLastError, &Out::initLastError, group.last_error);
 }
 
 template <ReaderOf<schema::Shown::Groups> In, class Out>

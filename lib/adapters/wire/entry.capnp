@@ -26,6 +26,8 @@
 #   11       `timeToLiveMaxMs` and `restartsWindow` of a send. Three rules: an outcome is stored with its
 #            requester, a message counts its expired leases, and a reject can park its group.
 #            Row kind 11 (`MoveHome`).
+#   12       The verbs 4 and 5 of `changeGroup`. A rule: a group records the message whose failure parks it
+#            (S63).
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -259,7 +261,7 @@ struct Cancel {
 }
 
 struct ChangeGroup {
-  # 0 pause, 1 resume, 2 park, 3 unpark.
+  # 0 pause, 1 resume, 2 park, 3 unpark, 4 park as a failure does, 5 unpark if a failure parked it.
   verb @0 :UInt8;
   groupId @1 :Data;
 }

@@ -371,6 +371,9 @@ struct Shown {
     parked @7 :Bool;
     # Null: none.
     blockedBy @8 :Log.Kick.Id;
+    parkedByFailure @9 :Bool;
+    # That of the message `blockedBy`.
+    lastError @10 :Data;
   }
 
   struct Schedule {

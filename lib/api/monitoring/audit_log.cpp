@@ -101,7 +101,7 @@ class ChangeWording {
     return fmt::format("cancel {} of {}", messages(named), queue(command.queue));
   }
   std::string custom(const engine::ChangeGroup& command) const {
-    constexpr std::array verbs{"pause", "resume", "park", "unpark"};
+    constexpr std::array verbs{"pause", "resume", "park", "unpark", "park failed", "unpark failed"};
     return fmt::format("{} group {} of {}", verbs.at(static_cast<std::size_t>(command.verb)),
                        audit_quoted(as_text(command.group_id)), queue(command.queue));
   }

@@ -1,9 +1,12 @@
 // Queue: listing, pausing and parking message groups, and cancelling messages.
 
+#include <fmt/format.h>
+
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "call/replies.hpp"
+#include "peerq/import.hpp"
 
 namespace peerq {
 
@@ -26,12 +29,43 @@ GroupSummary summary_of(engine::GroupInfo&& info) {
                    .paused = info.paused,
                    .parked = info.parked,
                    .held_until = {},
-                   .blocked_by = info.blocked_by};
+                   .blocked_by = info.blocked_by,
+                   .parked_by_failure = info.parked_by_failure,
+                   .last_error = std::move(info.last_error)};
   if (info.held_until.ms != 0) out.held_until = detail::to_time_point(info.held_until);
   return out;
 }
 
+/// Visits each group once, so that groups which fail again cannot keep the call running.
+Result<void> resume_each_parked(const Queue& queue, const QueueHandle& handle, bool all_groups,
+                                std::uint64_t& resumed) {
+  // The engine checks the cause again, because an operator may park a group after the listing.
+  const auto verb = all_groups ? engine::GroupVerb::unpark : engine::GroupVerb::unpark_failed;
+  bool is_incomplete = false;
+  for (ListGroupsOptions options{.state = GroupState::parked, .max_groups = limits::page_max};;) {
+    const auto page = queue.list_groups(options);
+    if (!page) return page.error();
+    for (const GroupSummary& group : page->groups) {
+      if (!all_groups && !group.parked_by_failure) continue;
+      const auto reply =
+          detail::execute(handle, engine::ChangeGroup{handle.id, verb, as_bytes(group.group_id)});
+      if (!reply) return reply.error();
+      if (all_groups || reply->affected() != 0) ++resumed;
+    }
+    is_incomplete = is_incomplete || !page->missing_shards.empty();
+    if (!page->next) break;
+    options.after = *page->next;
+  }
+  if (is_incomplete) return Error(errc::no_quorum, "a part of the queue is unavailable");
+  return {};
+}
+
 }  // namespace
+
+Result<void> park_failed_group(const Queue& queue, std::string_view group_id) {
+  auto parked = change_group(*detail::Access::handle(queue), engine::GroupVerb::park_failed, group_id);
+  return parked.error() == errc::not_supported ? queue.park_group(group_id) : parked;
+}
 
 Result<Deleted> Queue::cancel(const MessageId& id) const {
   auto results = cancel(std::span(&id, 1));
@@ -81,6 +115,19 @@ Result<void> Queue::park_group(std::string_view group_id) const {
 
 Result<void> Queue::resume_parked_group(std::string_view group_id) const {
   return change_group(*handle_, engine::GroupVerb::unpark, group_id);
+}
+
+Result<std::uint64_t> Queue::resume_parked_groups(const ResumeGroupsOptions& options) const {
+  if (handle_->origin.session != SessionId()) {
+    return Error(errc::not_supported,
+                 "resume_parked_groups makes several changes, so it cannot be a session request");
+  }
+  std::uint64_t resumed = 0;
+  const Result<void> result = resume_each_parked(*this, *handle_, options.all_groups, resumed);
+  if (result) return resumed;
+  if (resumed == 0) return result.error();
+  return Error(errc::outcome_unknown,
+               fmt::format("resumed {} groups, and then failed with {}", resumed, result.error().text()));
 }
 
 Result<GroupPage> Queue::list_groups(const ListGroupsOptions& options) const {

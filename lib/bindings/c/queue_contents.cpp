@@ -307,3 +307,13 @@ int peerq_queue_resume_parked_group(peerq_queue* queue, const void* group_id, si
                                     const peerq_options* options, peerq_error** error) {
   return change_group(&Queue::resume_parked_group, queue, group_id, size, options, error);
 }
+
+int peerq_queue_resume_parked_groups(peerq_queue* queue, const peerq_options* options, uint64_t* resumed,
+                                     peerq_error** error) {
+  return counting(resumed, error, [&] {
+    OptionReader in(options);
+    ResumeGroupsOptions wanted;
+    in.flag("all_groups", wanted.all_groups);
+    return queue_for("resume_parked_groups", queue, in).resume_parked_groups(wanted).value();
+  });
+}

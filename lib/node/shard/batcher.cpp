@@ -107,15 +107,33 @@ bool Batcher::propose() {
   ticker_.stamped_at = context.now;
   timers_.convert(commands_, replica_.stamper->stamped_offset());
   if (replica_.queues != nullptr) replacements_.convert(commands_, header.stamps.wall);
-  header.version = replica_.reach_entry_version(engine::version_needed(commands_, context.entry_versions));
-  // The one exception to the floor: only the old rules extend a large FIFO group in a single entry.
-  const Request* const only = entry.requests.size() == 1 ? entry.requests.front().get() : nullptr;
-  if (only != nullptr && is_unpaced(*only)) header.version = engine::entry_version_base;
+  choose_version(entry);
   if (is_written) entry.bytes = context.codec->encode_entry(header, commands_);
   replica_.propose(std::move(entry));
   building_bytes.set(0);
   intake_.delay.note_proposed();
   return true;
+}
+
+PEERQ_INLINE void Batcher::choose_version(InFlightEntry& entry) {
+  const engine::EntryVersions& versions = services_.context.entry_versions;
+  engine::EntryHeader& header = entry.header;
+  const LeaseTime now = header.stamps.lease;
+  if (replica_.queues != nullptr)
+    entry.parks_from = replica_.queues->earliest_parking(commands_, now).value_or(LeaseTime::never());
+  // The machine does not show the leases of the entries that are not applied yet.
+  bool may_park = entry.parks_from <= now;
+  for (const InFlightEntry& earlier : replica_.log.entries())
+    may_park = may_park || earlier.parks_from <= now;
+
+  std::uint16_t wanted = engine::version_needed(commands_, versions);
+  if (may_park)
+    wanted = std::max(wanted, std::min(engine::features::parking_causes.version, versions.newest));
+  header.version = replica_.reach_entry_version(wanted);
+  if (may_park && header.rules().records_failed_messages()) return;
+  // The one exception to the floor: only the old rules extend a large FIFO group in a single entry.
+  const Request* const only = entry.requests.size() == 1 ? entry.requests.front().get() : nullptr;
+  if (only != nullptr && is_unpaced(*only)) header.version = engine::entry_version_base;
 }
 
 PEERQ_INLINE void Batcher::take_pending(InFlightEntry& entry) {

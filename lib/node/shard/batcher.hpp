@@ -96,6 +96,8 @@ class Batcher {
   bool needs_entry() const noexcept { return ticker_.wants_tick || receivers_.has_woken(); }
   bool is_ready() const;
   void take_pending(InFlightEntry& entry);
+  /// Gives the entry the lowest version under which `commands_` and the due timers follow the current rules.
+  void choose_version(InFlightEntry& entry);
 
   ShardServices services_;
   Replica& replica_;

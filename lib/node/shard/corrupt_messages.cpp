@@ -79,8 +79,9 @@ void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMes
     const engine::QueueConfig* const queue = shard.replica.queues->config(message.queue);
     const bool parks_group = is_corrupt && queue != nullptr && engine::parks_groups(queue->options);
     if (parks_group) {
-      shard.intake.push(make_command(engine::ChangeGroup{message.queue, engine::GroupVerb::park,
-                                                         as_bytes(message.group_id)}),
+      const bool has_causes = shard.replica.may_log(engine::features::parking_causes);
+      const auto verb = has_causes ? engine::GroupVerb::park_failed : engine::GroupVerb::park;
+      shard.intake.push(make_command(engine::ChangeGroup{message.queue, verb, as_bytes(message.group_id)}),
                         256);
     }
     Leases& of_queue = leases[message.queue];

@@ -30,6 +30,8 @@ struct InFlightEntry {
   std::vector<RequestPointer> requests = {};
   /// The size of the copies that the entry's publishes will make for subscribers (`Request::copy_bytes`).
   std::size_t copy_bytes = 0;
+  /// From this time on, the entry's commands can lead to a group that a failure parks.
+  LeaseTime parks_from = LeaseTime::never();
 
   /// Moves the contents of `other` into this entry, which must be *vacant*: it must have no bytes and no
   /// requests. Leaves `other` vacant, and gives it the memory of this entry's request list for reuse.
@@ -43,6 +45,7 @@ struct InFlightEntry {
     stamped_at = other.stamped_at;
     requests.swap(other.requests);
     copy_bytes = std::exchange(other.copy_bytes, 0);
+    parks_from = std::exchange(other.parks_from, LeaseTime::never());
   }
   void vacate() noexcept {
     if (!bytes.empty()) bytes = {};

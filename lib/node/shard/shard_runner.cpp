@@ -240,6 +240,7 @@ PEERQ_INLINE void ShardRunner::wake_after_entry() {
   }
   if (!effects.calendars.empty() || !effects.schedules.empty()) resolver.note_applied();
   report_events(replica, *context_.observer);
+  if (!effects.parked_groups.empty()) parked_group_log_.report(replica, context_.now, *context_.observer);
 }
 
 PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Reply& reply) {

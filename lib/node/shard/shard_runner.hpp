@@ -26,6 +26,7 @@
 #include "call/inline.hpp"
 #include "node/shard/batcher.hpp"
 #include "node/shard/corrupt_messages.hpp"
+#include "node/shard/parked_group_log.hpp"
 #include "node/shard/rate_window.hpp"
 #include "node/shard/time/clock_keeper.hpp"
 #include "node/shard/time/schedule_resolver.hpp"
@@ -171,6 +172,7 @@ class ShardRunner {
   /// The entry that is being applied. It is empty outside `apply_next`, and is a field only so that its
   /// memory is reused.
   InFlightEntry applying_;
+  ParkedGroupLog parked_group_log_;
 };
 
 }  // namespace peerq::node

@@ -113,6 +113,12 @@ bool takes_avoided_parts(const ClientLink& link, const Request& request) {
   return (link.features & feature_avoided_parts) != 0 || request.may_relay;
 }
 
+/// Returns whether the request is one for which a server of the last release would drop the connection.
+bool needs_this_release(const Request& request) {
+  const auto* const change = node::command_if<engine::ChangeGroup>(request);
+  return change != nullptr && change->feature() != engine::features::none;
+}
+
 /// Returns whether the address is `tcp://` and its host may be another machine.
 bool is_plain_beyond_loopback(std::string_view address) {
   constexpr std::string_view scheme = "tcp://";
@@ -327,6 +333,11 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     request.get<node::SendRequest>().is_tentative = !call->sent_before;
   if (Error error = check_secrecy(request, link, config_); error.code != errc::ok)
     return calls_.fail_unanswered(*call, std::move(error), done);
+  if (!is_direct_ && (link.features & feature_this_release) == 0 && needs_this_release(request)) {
+    return calls_.fail_unanswered(
+        *call, Error(errc::not_supported, "the server runs peerq 0.6.0, which lacks this call; upgrade it"),
+        done);
+  }
   if (&queue == &unsequenced_) {
     if (!std::exchange(has_left_gap_, true)) session_.leave_gap(clone_salt());
     give_sequence(*call);

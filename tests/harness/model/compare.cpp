@@ -167,7 +167,8 @@ struct ShowCommand {
                        text(cancel.group_id));
   }
   std::string operator()(const engine::ChangeGroup& change) const {
-    constexpr std::string_view verbs[] = {"pause", "resume", "park", "unpark"};
+    constexpr std::string_view verbs[] = {"pause",  "resume",      "park",
+                                          "unpark", "park failed", "unpark failed"};
     return fmt::format("{} {} group '{}'", verbs[static_cast<std::size_t>(change.verb)], show(change.queue),
                        text(change.group_id));
   }
@@ -511,10 +512,11 @@ std::string show(engine::Explanation explanation) {
 }
 
 std::string show(const engine::GroupInfo& group) {
-  return fmt::format("group '{}' live {} ready {} in_flight {}{}{}{} until {} blocked by {}", group.group_id,
-                     group.live, group.ready, group.in_flight, group.open ? " open" : "",
-                     group.paused ? " paused" : "", group.parked ? " parked" : "", group.held_until.ms,
-                     show(group.blocked_by.value_or(MessageId())));
+  return fmt::format("group '{}' live {} ready {} in_flight {}{}{}{}{} until {} blocked by {} '{}'",
+                     group.group_id, group.live, group.ready, group.in_flight, group.open ? " open" : "",
+                     group.paused ? " paused" : "", group.parked ? " parked" : "",
+                     group.parked_by_failure ? " by failure" : "", group.held_until.ms,
+                     show(group.blocked_by.value_or(MessageId())), group.last_error);
 }
 
 std::string show(const engine::QueueStats& facts) {

@@ -42,7 +42,12 @@ class EngineSystem : public System {
       entry = *decoded;
     }
     index_ = next(index_);
+    const LeaseTime now = header.stamps.lease;
+    const bool may_park = engine_->earliest_parking(entry.commands, now) == now;
     engine_->apply(index_, entry, effects_);
+    // With several commands, the model can settle a lease that the same entry grants, which no client can.
+    if (!may_park && commands.size() <= 1 && !effects_.parked_groups.empty())
+      throw std::runtime_error("an entry has parked a group, although the engine foresaw none");
     return effects_;
   }
 

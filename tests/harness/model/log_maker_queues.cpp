@@ -138,6 +138,11 @@ void LogMaker::add_change_group(test::Random& dice) {
   for (const auto& [other, group] : known->second.groups) {
     if ((change.verb == resume && group.paused) || (change.verb == unpark && group.parked)) name = other;
   }
+  // Derived from the time, so that a seed decides the rest as without it.
+  if (header_.version >= 12 && header_.stamps.lease.us / 1000 % 2 == 0) {
+    if (change.verb == park) change.verb = park_failed;
+    if (change.verb == unpark) change.verb = unpark_failed;
+  }
   if (dice.chance(1))
     name = std::string(dice.chance(50) ? 0 : limits::group_id_size_max + dice.below(2), 'g');
   change.group_id = keep(name);

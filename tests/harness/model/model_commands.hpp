@@ -599,16 +599,27 @@ struct ModelCommands : ModelShard {
     const std::string name(as_text(word.group_id));
     require(within(name.size(), 1U, limits::group_id_size_max));
     auto& queue = need(word.queue);
-    require(word.verb != park || queue.fifo(), errc::not_supported);
+    require((word.verb != park && word.verb != park_failed) || queue.fifo(), errc::not_supported);
     auto& group = queue.groups[name];
     if (group.age == 0) group.age = ++queue.turn;
     auto* head = queue.first([&](auto& m) { return m.group_id == name && m.state == MessageState::ready; });
-    if (word.verb == unpark && group.parked && head != nullptr) {
+    const bool unparks = word.verb == unpark || (word.verb == unpark_failed && group.failed);
+    if (unparks && word.verb == unpark_failed) reply.add_affected();
+    if (unparks && group.parked && head != nullptr) {
       head->receive_count = 0;
       head->expired_leases = 0;
     }
-    const bool parks = word.verb == park || word.verb == unpark;
-    (parks ? group.parked : group.paused) = word.verb == park || word.verb == pause;
+    if (word.verb == pause || word.verb == resume) group.paused = word.verb == pause;
+    if (word.verb == park || unparks) {
+      group.parked = !unparks;
+      group.failed.reset();
+    }
+    if (word.verb == park_failed) {
+      const auto* first = queue.first([&](auto& m) {
+        return m.group_id == name && (m.state == MessageState::ready || m.state == MessageState::in_flight);
+      });
+      park_for(group, first != nullptr ? first->sequence : Sequence{0});
+    }
     look(queue, name);
   }
 
@@ -628,6 +639,7 @@ struct ModelCommands : ModelShard {
     queue.last_purged = queue.last;
     for (auto& [name, group] : queue.groups) {
       group.parked = false;
+      group.failed.reset();
       group.last_due = {};
       look(queue, name);
     }

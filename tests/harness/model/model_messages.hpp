@@ -61,6 +61,11 @@ struct ModelShard {
     if (!queue.groups.contains(name)) return;  // the message has no group
     auto& group = queue.groups.at(name);
     group.separate = group.separate && queue.group(name).in_flight > 0;
+    if (group.failed == Sequence{0}) {
+      const auto* next =
+          queue.first([&](auto& m) { return m.group_id == name && m.state == MessageState::ready; });
+      if (next != nullptr) group.failed = next->sequence;
+    }
     auto& place = group.place;
     const bool open = queue.opens(name) <= now.lease;
     if (!open) place.reset();
@@ -151,6 +156,12 @@ struct ModelShard {
     for (auto* other : later) release(*other, follows_unseen(*other));
   }
 
+  /// S45. A group that is parked already keeps its cause.
+  void park_for(ModelGroup& group, Sequence failed) const {
+    if (!group.parked && version >= 12) group.failed = failed;
+    group.parked = true;
+  }
+
   /// Returns whether the reject has parked the group (S45).
   bool reject(ModelMessage& m, bool may_park) {
     auto& queue = queues.at(m.queue);
@@ -162,7 +173,7 @@ struct ModelShard {
     }
     const auto later = followers_of(m);
     give_back(m);
-    queue.groups.at(m.group_id).parked = true;
+    park_for(queue.groups.at(m.group_id), m.sequence);
     blame(m, Cause::rejected, EventKind::parked);
     look(queue, m.group_id);
     for (auto* other : later) release(*other, follows_unseen(*other));
@@ -221,7 +232,7 @@ struct ModelShard {
     const std::uint32_t most = queue.options.max_receives;
     if (counts && most > 0 && m.receive_count >= most) {  // S37, S40
       if (!queue.fifo() || queue.options.poison == Poison::skip) return dead_letter(m, Cause::attempts);
-      queue.groups.at(m.group_id).parked = true;  // S45
+      park_for(queue.groups.at(m.group_id), m.sequence);
       blame(m, Cause::attempts, EventKind::parked);
     } else if (const auto cause = expiry(m)) {
       return dead_letter(m, *cause);  // S40
@@ -246,8 +257,12 @@ struct ModelShard {
 
   /// To the dead-letter queue; without one: parked (S37), or removed when it expired (S63) or was dropped.
   void dead_letter(ModelMessage& m, Cause cause) {
-    const auto& from = queues.at(m.queue);
+    auto& from = queues.at(m.queue);
     const bool by_time = cause == Cause::time_to_live || cause == Cause::retention;
+    if (by_time && !m.group_id.empty() && from.groups.at(m.group_id).failed == m.sequence) {  // S63
+      from.groups.at(m.group_id).parked = false;
+      from.groups.at(m.group_id).failed.reset();
+    }
     const bool goes = from.dead_letter.value != 0 && (!by_time || from.options.dead_letter_expired);
     if (cause == Cause::overflow) event(EventKind::dropped, m);
     if (!goes && by_time) event(EventKind::expired, m);

@@ -66,6 +66,7 @@ struct ModelGroup {
   std::optional<std::uint64_t> place;  // in the rings of its levels while it is open
   bool paused = false;
   bool parked = false;
+  std::optional<Sequence> failed;  // the message whose failure has parked it; 0: the next to be ready (S63)
   ModelBucket bucket;
   std::uint64_t leased = 0;  // the last receive that delivered from it (S32)
   bool separate = false;     // FIFO: its leases end one by one (S87)
@@ -168,9 +169,15 @@ struct ModelQueue : QueueConfig {
       info.ready += m.state == MessageState::ready ? 1 : 0;
       info.in_flight += m.state == MessageState::in_flight ? 1 : 0;
       if (m.holds) info.held_until = std::max(info.held_until, m.due);
-      if (m.state == MessageState::ready && !info.blocked_by) info.blocked_by = m.id;
     }
-    if (!info.parked && info.held_until.ms == 0) info.blocked_by.reset();
+    info.parked_by_failure = its.failed.has_value();
+    if (!info.parked && info.held_until.ms == 0) return info;
+    for (const auto& [position, m] : messages) {
+      if (m.group_id != group_id || m.state != MessageState::ready) continue;
+      info.blocked_by = m.id;
+      info.last_error = m.note.last_error;
+      break;
+    }
     return info;
   }
   bool full(const GroupInfo& group) const {

@@ -180,8 +180,9 @@ TEST_CASE("api groups: the listing names the message at which a group has stoppe
   send(queue, "a", "second");
   const auto blocked_by = [&queue] { return queue.list_groups().value().groups.at(0).blocked_by; };
   CHECK(blocked_by() == std::nullopt);
-  REQUIRE(await_delivery(queue).nack({.delay = 1h}));
+  REQUIRE(await_delivery(queue).nack({.delay = 1h, .reason = "busy"}));
   CHECK(blocked_by() == first);
+  CHECK(queue.list_groups().value().groups.at(0).last_error == "busy");
   REQUIRE(queue.retry_now(std::span(&first, 1)).value() == 1);
   CHECK(blocked_by() == std::nullopt);
   REQUIRE(await_delivery(queue).reject("gone"));
@@ -212,6 +213,25 @@ TEST_CASE("api groups: by default, every way to give up parks the group (S45)", 
   REQUIRE(queue.resume_parked_group("a"));
   REQUIRE(await_delivery(queue).erase());
   CHECK(await_delivery(queue).body() == "3");
+}
+
+TEST_CASE("api groups: one call resumes the groups that failures have parked, or all (S45)", "[api][ways]") {
+  Opened opened;
+  Queue queue = fifo(opened);
+  for (const char* group : {"a", "b", "c"}) {
+    send(queue, group, group);
+    REQUIRE(await_delivery(queue).reject("outage"));
+  }
+  REQUIRE(queue.park_group("c"));
+  opened.reopen(queue);
+  CHECK(queue.resume_parked_groups().value() == 2);
+  const GroupPage left = queue.list_groups({.state = GroupState::parked}).value();
+  REQUIRE(left.groups.size() == 1);
+  CHECK(left.groups[0].group_id == "c");
+  CHECK_FALSE(left.groups[0].parked_by_failure);
+  CHECK(queue.resume_parked_groups().value() == 0);
+  CHECK(queue.resume_parked_groups({.all_groups = true}).value() == 1);
+  CHECK(queue.statistics().value().held == 0);
 }
 
 TEST_CASE("api groups: a queue that loses its dead-letter queue parks its groups (S45)", "[api][ways]") {

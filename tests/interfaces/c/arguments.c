@@ -121,6 +121,7 @@ static void check_queue_calls(peerq_queue* of, const peerq_options* options, con
   INVALID(problem, peerq_queue_resume_group(of, "g", 1, options, E));
   INVALID(problem, peerq_queue_park_group(of, "g", 1, options, E));
   INVALID(problem, peerq_queue_resume_parked_group(of, "g", 1, options, E));
+  INVALID(problem, peerq_queue_resume_parked_groups(of, options, NULL, E));
   INVALID(problem, peerq_request(of, "a", 1, options, &record, E));
   INVALID(problem, peerq_request_start(of, "a", 1, options, &call, E));
   INVALID(problem, peerq_send_request(of, "a", 1, options, NULL, E));

@@ -191,6 +191,12 @@ void test_groups(void) {
   peerq_results* results = NULL;
   OK(peerq_settle_batch(&message, 1, PEERQ_REJECT, NULL, &results, E));
   CHECK(has(peerq_results_record(results, 0), "group_parked", "1") && counter(queue, "held") == 1);
+  OK(peerq_queue_park_group(queue, "c", 1, NULL, E));
+  uint64_t resumed = 0;
+  OK(peerq_queue_resume_parked_groups(queue, NULL, &resumed, E));
+  CHECK(resumed == 1 && counter(queue, "parked_groups") == 1);
+  OK(peerq_queue_resume_parked_groups(queue, WITH("all_groups", "true"), &resumed, E));
+  CHECK(resumed == 1 && counter(queue, "parked_groups") == 0);
   peerq_results_free(results);
   peerq_message_free(message);
   peerq_queue_free(queue);

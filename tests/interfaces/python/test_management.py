@@ -111,6 +111,17 @@ class Inspecting(JobsCase):
         orders.resume_parked_group(groups[1])
         self.assertCountEqual(bodies_in(orders), ["0", "1"])
 
+    def test_the_groups_that_failures_have_parked_are_resumed_together(self):
+        orders = self.service.queue("orders", type="fifo")
+        for group in "abc":
+            orders.send("order", group_id=group)
+            orders.receive()[0].reject("outage")
+        orders.park_group("c")
+        self.assertEqual([(each.parked_by_failure, each.last_error) for each in orders.list_groups("parked")],
+                         [(True, "outage"), (True, "outage"), (False, "outage")])
+        self.assertEqual(orders.resume_parked_groups(), 2)
+        self.assertEqual(orders.resume_parked_groups(all_groups=True), 1)
+
 
 class Retrying(JobsCase):
     def test_more_than_a_batch_is_kicked(self):

@@ -3,7 +3,7 @@
 # A step whose name ends in _dir repeats another one with --dir instead of a server.
 # steps: sending send_options pipes slow_readers failed_output browsing browsing_dir settling settling_dir
 # steps: groups groups_dir schedules schedules_dir redrive redrive_dir accounts accounts_dir confirmation
-# steps: access_keys access_keys_dir
+# steps: access_keys access_keys_dir parked_groups
 . "$(dirname "$0")/common.sh"
 
 directory=
@@ -221,7 +221,7 @@ groups() {
   same "$(peerq --json group list q --state parked | field group_id)" b
   same "$(peerq --json group list q --state parked | field blocked_by)" \
     "$(peerq --json list q | tail -1 | field id)"
-  for search in 'list q --state parked' 'dead-letter reasons q --parked' 'kick q --all'; do
+  for search in 'list q --state parked' 'dead-letter reasons q --parked'; do
     expect 0 'has 1 parked group: see `peerq group list q`' peerq $search
   done
   expect 6 'is not parked, but its group b is' peerq kick q "$(peerq --json list q | tail -1 | field id)"
@@ -233,6 +233,28 @@ groups() {
   same "$(peerq receive q -n 9)" b1
   expect 0 '^resumed group a of q$' peerq group resume q a
   same "$(peerq --json receive q -n 9 --keep | field body | tr '\n' ' ')" 'a1 a2 '
+}
+
+parked_groups() {
+  start --type fifo
+  for group in a b c; do
+    peerq send q "${group}1" --group $group --ttl 1h >/dev/null
+    [ $group != a ] || same "$(cat data/FORMAT)" 'peerq 7'
+    peerq reject q "$(receipt)" --reason outage >/dev/null
+  done
+  same "$(cat data/FORMAT)" 'peerq 8'
+  expect 0 'queue "q": group "b" is parked, because one of its messages was rejected' cat log
+  peerq group park q c >/dev/null
+  expect 0 'has 3 parked groups, which kick leaves parked' peerq kick q --all
+  expect 0 '^{"kicked":0,"parked_groups":3}$' peerq --json kick q --all
+  peerq export --output exported >/dev/null
+  "$tool" --dir copy import exported >/dev/null
+  same "$("$tool" --dir copy --json group list q | field parked_by_failure | tr '\n' ' ')" 'true true false '
+  for wrong in '' 'a --failed' '--failed --all'; do expect 2 'give either' peerq group unpark q $wrong; done
+  expect 0 '^unparked 2 groups of q$' peerq group unpark q --failed
+  grep -q 'has 1 parked group' errors || fail "the other group is not mentioned"
+  expect 0 '^unparked 1 group of q$' peerq group unpark q --all
+  same "$(peerq receive q -n 9 | sort | tr '\n' ' ')" 'a1 b1 c1 '
 }
 
 schedules() {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests peerq serve --http. Usage: http.sh PEERQ STEP
-# steps: renewal alone configuration refusals indented_credentials impossible_port
+# steps: renewal alone configuration refusals indented_credentials impossible_port many_groups
 . "$(dirname "$0")/common.sh"
 
 # get PATH: prints the response of the server's http:// address.
@@ -41,6 +41,30 @@ renewal() {
   expect 1 'ssl.SSL\|Connection' scrape_https cluster.pem
   soon 0 'TLS handshake.*did not return a certificate' cat log
   ! grep 'in its chain' log || fail 'a warning about a certificate that renews itself'
+}
+
+# The first page has only groups whose messages are delayed. The 300 after them wait for their retries.
+many_groups() {
+  options='--http http://127.0.0.1:0 --insecure'
+  run_server --listen "shm://$work/socket" data $options
+  soon 0 '^2$' count_listeners
+  export PEERQ_SERVER="shm://$work/socket"
+  message='{"type":"message","queue":"q","body":"job","group":'
+  {
+    echo '{"type":"peerq-export","version":1}'
+    echo '{"type":"queue","queue":"q","options":{"type":"fifo"}}'
+    seq -f "$message"'"a%g","deliver_at":"'"$(date -ud tomorrow +%FT%TZ)"'"}' 1000
+    seq -f "$message"'"b%g"}' 300
+    echo '{"type":"end"}'
+  } | "$tool" import - >/dev/null
+  "$tool" nack q --delay 1h --reason outage \
+    $("$tool" --json receive q -n 300 --keep --visibility-timeout 1h | field receipt) >/dev/null
+  requests() { get /metrics | sed -n 's/^peerq_requests_total //p'; }
+  before=$(requests)
+  [ "$("$tool" group list q | grep -c ' outage$')" = 300 ] || fail "some reasons are missing"
+  calls=$(($(requests) - before))
+  [ $calls -ge 2 ] && [ $calls -le 6 ] || fail "two pages took $calls calls"
+  expect 0 ' group retry$' "$tool" stats q
 }
 
 indented_credentials() {

@@ -49,6 +49,55 @@ TEST_CASE("S53 a new entry has version 11, without waiting for the report of a m
   CHECK(logged_versions(rig, rig.await_leader()) == std::set<std::uint16_t>{11});
 }
 
+TEST_CASE("S53 S63 only a failure that parks a group takes version 12, and only if all members read it") {
+  const bool has_old_member = GENERATE(false, true);
+  SimRig rig(SimRig::stopped, {});
+  if (has_old_member) rig.set_versions(2, {.newest = 11});
+  rig.form();
+  if (rig.await_leader() != 0) rig.make_leader(0);
+  const Queue jobs = rig.create("jobs", {.visibility_timeout = 1s, .max_receives = 1});
+  const Queue steps =
+      rig.create("steps", {.type = QueueType::fifo, .visibility_timeout = 1s, .max_receives = 3});
+  REQUIRE(jobs.send("is parked alone"));
+  REQUIRE(steps.send("fails", {.time_to_live = 20s, .group_id = "a"}));
+  REQUIRE(steps.send("follows", {.group_id = "a"}));
+  REQUIRE(steps.park_group("b"));
+  REQUIRE(jobs.receive().value().size() == 1);
+  REQUIRE(steps.receive().value().at(0).nack({.delay = 0s}));
+  REQUIRE(steps.receive().value().size() == 1);
+  rig.run_for(2s);
+  const Delivery last = steps.receive().value().at(0);
+  CHECK(logged_versions(rig, 0) == std::set<std::uint16_t>{11});
+
+  SECTION("a reject") { REQUIRE(last.reject("no")); }
+  SECTION("an expired lease") { rig.run_for(2s); }
+  CHECK(logged_versions(rig, 0).contains(12) == !has_old_member);
+  CHECK(rig.lines_containing(0, LogLevel::warning, "group \"a\" is parked") == 1);
+  rig.run_for(20s);
+  CHECK(receive_bodies(steps) == (has_old_member ? Bodies{} : Bodies{"follows"}));
+  CHECK(steps.resume_parked_groups().value() == 0);
+  CHECK(steps.resume_parked_groups({.all_groups = true}).value() == (has_old_member ? 2 : 1));
+  CHECK(rig.converges());
+}
+
+TEST_CASE("S45 the log names 50 parked groups in a minute, and says where to find the others") {
+  SimRig rig;
+  const Queue steps = rig.create("steps", {.type = QueueType::fifo, .max_receives = 1});
+  const auto park = [&](const Bodies& groups) {
+    for (const std::string& group : groups) REQUIRE(steps.send("step", {.group_id = group}));
+    // A lease this short ends before its receive is applied.
+    for (std::size_t leased = 0; leased < groups.size();)
+      leased += steps.receive({.max_messages = 100, .visibility_timeout = 1ms}).value().size();
+    rig.run_for(1min);
+  };
+  park(numbered(60));
+  CHECK(rig.lines_containing(rig.first, LogLevel::warning, "has used up its attempts") == 50);
+  CHECK(rig.lines_containing(rig.first, LogLevel::warning, "`peerq group list steps --state parked`") == 1);
+  park({"later"});
+  CHECK(rig.lines_containing(rig.first, LogLevel::warning, "group \"later\" is parked") == 1);
+  CHECK(steps.resume_parked_groups().value() == 61);
+}
+
 TEST_CASE("S53 a cluster writes the floor until it uses a newer feature") {
   SimRig rig(SimRig::stopped, {});
   for (std::size_t i = 0; i < rig.size(); ++i) rig.set_versions(i, older_release);

@@ -1,5 +1,7 @@
 // Message groups and FIFO queues: S29, S32, S42-S47, S62 as far as the engine decides.
 
+#include <catch2/generators/catch_generators.hpp>
+
 #include "engine_fixture.hpp"
 
 namespace peerq::test {
@@ -200,6 +202,109 @@ TEST_CASE("S45 poison: skip dead-letters or parks alone and goes on; park_group 
   park.change(GroupVerb::unpark, "a");
   CHECK(park.take(5) == "124");
   CHECK(park.grants.at(2).receive_count == 1);
+}
+
+/// The message "1" of the group "a" is leased for its only attempt, and expires after an hour. "2" lives
+/// longer.
+struct FailingGroup : Grouped {
+  explicit FailingGroup(bool by_retention = false, bool has_dead_letter_queue = false)
+      : Grouped(fifo_of({.max_receives = 1, .poison = Poison::park_group})) {
+    config.options.tags[poison_tag] = "park_group";
+    if (has_dead_letter_queue) config.dead_letter = make(2).id;
+    reconfigure([&](QueueOptions& options) {
+      if (by_retention) options.retention = 1h;
+      options.dead_letter_expired = has_dead_letter_queue;
+    });
+    SendItem first = item("1");
+    first.group_id = as_bytes("a");
+    if (!by_retention) first.time_to_live_ms = Milliseconds(1h).count();
+    failed = send_batch(queue, {first}).items.at(0).id;
+    pass(30min);
+    put("a", "2");
+    REQUIRE(take() == "1");
+  }
+  GroupInfo group() { return engine().groups(queue, "", 1, std::nullopt).value().groups.at(0); }
+  /// How soon the command can lead to a parked group.
+  std::optional<Microseconds> forecast(CommandBody body) {
+    const Command command{{}, std::move(body)};
+    const auto earliest = engine().earliest_parking({&command, 1}, now.lease);
+    return earliest.transform([this](LeaseTime at) { return at - now.lease; });
+  }
+
+  MessageId failed;
+};
+
+TEST_CASE("S63 a group that a failure has parked continues when that message expires") {
+  const bool by_retention = GENERATE(false, true);
+  FailingGroup shard(by_retention, GENERATE(false, true));
+  SECTION("a nack") { shard.nack(shard.queue, shard.last()); }
+  SECTION("a reject") { shard.settle(shard.queue, Verb::reject, shard.last(), reject_may_park); }
+  SECTION("an expired lease") { shard.tick(10min); }
+  SECTION("an import or a corrupt body") {
+    shard.change(GroupVerb::park_failed, "a");
+    shard.release(shard.queue, shard.last());
+  }
+  CHECK(shard.take() == "");
+  CHECK(shard.group().parked_by_failure);
+  shard.restart();
+  shard.version = entry_version_floor;
+  shard.tick(30min);
+  CHECK(shard.counters(shard.queue).parked_groups == 0);
+  CHECK(shard.take() == "2");
+}
+
+TEST_CASE("S63 a group stays parked unless its recorded cause expires") {
+  FailingGroup shard;
+  const auto fail = [&] { shard.nack(shard.queue, shard.last()); };
+  SECTION("an entry of 0.6.0 has parked it") {
+    shard.version = 11;
+    fail();
+    shard.version = entry_version;
+  }
+  SECTION("an operator parks it after the failure") {
+    fail();
+    shard.version = 11;
+    shard.change(GroupVerb::park, "a");
+    CHECK(shard.change(GroupVerb::unpark_failed, "a").affected() == 0);
+  }
+  SECTION("an operator parks it before the failure") {
+    shard.change(GroupVerb::park, "a");
+    fail();
+  }
+  SECTION("an operator cancels the failed message, and a later one expires") {
+    fail();
+    shard.apply(Cancel{shard.queue, {&shard.failed, 1}});
+    SendItem later = shard.item("3");
+    later.group_id = as_bytes("a");
+    later.time_to_live_ms = 1;
+    shard.send_batch(shard.queue, {later});
+  }
+  shard.tick(1h);
+  CHECK(shard.group().live == 1);
+  CHECK(shard.group().parked);
+  CHECK(shard.take() == "");
+}
+
+TEST_CASE("S45 the engine foresees the entries that can park a group") {
+  FailingGroup shard;
+  const SettleItem item{shard.last(), 5, {}};
+  const auto settle = [&](Verb verb) { return Settle{shard.queue, verb, {&item, 1}}; };
+  CHECK(shard.forecast(Tick{}) == std::nullopt);
+  CHECK(shard.forecast(settle(Verb::erase)) == std::nullopt);
+  CHECK(shard.forecast(settle(Verb::nack)) == 0ms);
+  CHECK(shard.forecast(settle(Verb::extend)) == 5ms);
+  CHECK(shard.forecast(Receive{.queue = shard.queue, .visibility_ms = 7}) == 7ms);
+  const QueueConfig with_one_attempt = shard.config;
+  shard.pass(1h);
+  SECTION("the last lease expires") { CHECK(shard.forecast(Tick{}) == 0ms); }
+  SECTION("an earlier lease expires") {
+    shard.pass(-1h);
+    shard.reconfigure([](QueueOptions& options) { options.max_receives = 2; });
+    CHECK(shard.forecast(settle(Verb::nack)) == std::nullopt);
+    CHECK(shard.forecast(Configure{with_one_attempt}) == 0ms);
+    shard.pass(1h);
+    CHECK(shard.forecast(Tick{}) == std::nullopt);
+  }
 }
 
 TEST_CASE("S47 priority orders groups by their first message, never messages inside a group") {

@@ -19,18 +19,12 @@ namespace {
 struct GroupArguments {
   std::string group;
   std::string state;
+  bool failed = false;
+  bool all = false;
 };
 
-/// The last error of the message at which the group has stopped. That message may have left since the
-/// listing, or its shard may have failed.
-std::string reason_of(const Queue& queue, const GroupSummary& group) {
-  if (!group.blocked_by) return {};
-  const auto first = queue.get(*group.blocked_by);
-  return first ? first->failure.last_error : std::string();
-}
-
-Json group_as_row(const Common& common, const Queue& queue, const GroupSummary& group) {
-  const std::string reason = reason_of(queue, group);
+Json group_as_row(const Common& common, const GroupSummary& group) {
+  const std::string& reason = group.last_error;
   Json row;
   if (common.json)
     put_bytes(row, "group_id", group.group_id);
@@ -48,6 +42,7 @@ Json group_as_row(const Common& common, const Queue& queue, const GroupSummary& 
     row["reason"] = reason.empty() ? "-" : table_excerpt(reason, 60);
     return row;
   }
+  row["parked_by_failure"] = group.parked_by_failure;
   if (group.held_until) put_time_point(row, "held_until", *group.held_until);
   if (!group.blocked_by) return row;
   row["blocked_by"] = to_string(*group.blocked_by);
@@ -68,7 +63,7 @@ void list_message_groups(const Common& common, const Queue& queue, const GroupAr
     for (const GroupSummary& group : page.groups) {
       // The table begins with the groups that have stopped. Scripts rely on the order by name.
       const bool comes_first = !common.json && (group.parked || group.paused || group.held_until);
-      (comes_first ? stopped : others).push_back(group_as_row(common, queue, group));
+      (comes_first ? stopped : others).push_back(group_as_row(common, group));
       has_groups = true;
     }
     if (common.json) print(common, std::exchange(others, {}));
@@ -119,7 +114,17 @@ void park_message_group(const Common& common, const Queue& queue, const GroupArg
   report_group_change(common, queue, wanted.group, "parked");
 }
 
+void unpark_message_groups(const Common& common, const Queue& queue, bool all_groups) {
+  const std::uint64_t unparked = need(queue.resume_parked_groups({.all_groups = all_groups}));
+  say(common, fmt::format("unparked {} of {}", count_with_noun(unparked, "group"), queue.name()),
+      {{"queue", queue.name()}, {"unparked_groups", unparked}});
+  warn_of_parked_groups(common, queue);
+}
+
 void unpark_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
+  if (int{!wanted.group.empty()} + int{wanted.failed} + int{wanted.all} != 1)
+    refuse_usage("give either the id of a group, --failed or --all");
+  if (wanted.group.empty()) return unpark_message_groups(common, queue, wanted.all);
   const auto was_parked = group_is_in_state(queue, wanted.group, GroupState::parked);
   need(queue.resume_parked_group(wanted.group));
   report_group_change(common, queue, wanted.group, "unparked");
@@ -146,13 +151,18 @@ void add_group_commands(CLI::App& app, const Common& common) {
   for (CLI::App* command :
        {add("pause", "Stop delivering the messages of a group", pause_message_group, {.stores = true}),
         add("resume", "Deliver the messages of a paused group again", resume_message_group),
-        add("park", "Park a FIFO group, as if its first message had used up its attempts", park_message_group,
-            {.stores = true}),
-        add("unpark", "Let a parked group continue, and reset the receive count of its first message",
-            unpark_message_group)}) {
+        add("park", "Park a FIFO group until it is unparked", park_message_group, {.stores = true})}) {
     command->add_option("group", add.wanted->group, "Id of the group")->required();
     examples(command, {fmt::format("peerq group {} orders customer-17", command->get_name())});
   }
+
+  auto* unpark =
+      add("unpark", "Let parked groups continue, and reset the receive counts of their first messages",
+          unpark_message_group);
+  unpark->add_option("group", add.wanted->group, "Id of the group");
+  unpark->add_flag("--failed", add.wanted->failed, "Unpark every group that a failed message has parked");
+  unpark->add_flag("--all", add.wanted->all, "Also unpark those that an operator or peerq 0.6.0 has parked");
+  examples(unpark, {"peerq group unpark orders customer-17", "peerq group unpark orders --failed"});
 }
 
 }  // namespace peerq::tool

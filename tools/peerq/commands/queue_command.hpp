@@ -29,7 +29,7 @@ std::string count_with_noun(std::uint64_t count, std::string_view noun);
 /// Writes one line to standard error, but only if a person is watching the output.
 void hint_on_terminal(const Common& common, std::string_view text);
 
-/// For a search that has found no parked message: those of a parked FIFO group count as ready.
+/// Says how many parked groups the queue has, if any. Their messages count as ready, not as parked.
 void warn_of_parked_groups(const Common& common, const Queue& queue);
 
 /// The error's detail, or the meaning of its code if it has no detail.

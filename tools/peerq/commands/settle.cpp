@@ -178,8 +178,12 @@ void kick_all_parked(const Common& common, const Queue& queue) {
     step = need(queue.kick_all(static_cast<std::uint32_t>(std::min(limit - kicked, limits::page_max))));
   }
   end_progress();
-  say(common, fmt::format("kicked {}", kicked), {{"kicked", kicked}});
-  if (kicked == 0) warn_of_parked_groups(common, queue);
+  const std::uint64_t groups = statistics ? statistics->parked_groups : 0;
+  if (groups == 0) return say(common, fmt::format("kicked {}", kicked), {{"kicked", kicked}});
+  say(common, fmt::format("kicked {}", kicked), {{"kicked", kicked}, {"parked_groups", groups}});
+  warn(common, fmt::format("queue {0} has {1}, which kick leaves parked: see `peerq group list {0}` and "
+                           "`peerq group unpark {0} --failed`",
+                           queue.name(), count_with_noun(groups, "parked group")));
 }
 
 void kick_by_id(const Common& common, const Queue& queue, const SettleArguments& wanted) {

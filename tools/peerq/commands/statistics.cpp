@@ -27,14 +27,19 @@ std::string age_of(const QueueStatistics& statistics) {
   return fmt::format("{:.1f}s", static_cast<double>(statistics.oldest_age->count()) / 1'000);
 }
 
-/// No counter tells a group in a retry delay from one that is busy, so this looks at the first groups.
+/// No counter tells a group in a retry delay from one that is busy, so this searches the groups.
 bool has_delayed_group(const Queue& queue) {
-  const auto page = queue.allow_partial().list_groups({.max_groups = limits::page_max});
-  return page &&
-         std::ranges::any_of(page->groups, [](const auto& one) { return one.held_until.has_value(); });
+  for (ListGroupsOptions options{.max_groups = limits::page_max};;) {
+    const auto page = queue.allow_partial().list_groups(options);
+    if (!page) return false;
+    if (std::ranges::any_of(page->groups, [](const auto& one) { return one.held_until.has_value(); }))
+      return true;
+    if (!page->next) return false;
+    options.after = *page->next;
+  }
 }
 
-std::string held_by(const Queue& queue, const QueueStatistics& statistics) {
+std::string held_by(const Queue& queue, QueueType type, const QueueStatistics& statistics) {
   if (statistics.paused) return "pause";
   if (statistics.window_closed) return "window";
   if (statistics.at_in_flight_cap) return "in flight";
@@ -42,7 +47,7 @@ std::string held_by(const Queue& queue, const QueueStatistics& statistics) {
   if (statistics.held == 0) return "-";
   if (statistics.parked_groups != 0) return "parked group";
   if (statistics.paused_groups != 0) return "paused group";
-  return has_delayed_group(queue) ? "group retry" : "group";
+  return type == QueueType::fifo && has_delayed_group(queue) ? "group retry" : "group";
 }
 
 Json main_counters(const std::string& queue, const QueueStatistics& now, const std::string& hold) {
@@ -86,7 +91,7 @@ std::vector<Json> counters_of_queues(const Common& common, Reached& service, con
       if (auto row = row_without_counters(common, queue.name, now.error())) rows.push_back(std::move(*row));
       return;
     }
-    rows.push_back(main_counters(queue.name, *now, held_by(*opened, *now)));
+    rows.push_back(main_counters(queue.name, *now, held_by(*opened, queue.options.type, *now)));
     if (common.json || wanted.all) add_other_counters(rows.back(), *now);
     if (now->missing_shards.empty()) return;
     warn(common, fmt::format("the counters of queue {} lack its parts on unavailable shards: {}", queue.name,

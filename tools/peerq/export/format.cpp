@@ -223,6 +223,7 @@ ExportedGroup read_group(Fields& fields) {
   fields.required("group", out.group_id);
   fields.optional("paused", out.paused);
   fields.optional("parked", out.parked);
+  fields.optional("parked_by_failure", out.parked_by_failure);
   check_field_size("group", out.group_id, limits::group_id_size_max);
   if (out.group_id.empty()) throw BadExportValue{"\"group\" is empty"};
   return out;
@@ -290,11 +291,13 @@ Json export_line(const QueueDescription& queue) {
 }
 
 Json export_line(const std::string& queue, const GroupSummary& group) {
-  return {{"type", "group"},
-          {"queue", queue},
-          {"group", exported::bytes_json(group.group_id)},
-          {"paused", group.paused},
-          {"parked", group.parked}};
+  Json line{{"type", "group"},
+            {"queue", queue},
+            {"group", exported::bytes_json(group.group_id)},
+            {"paused", group.paused},
+            {"parked", group.parked}};
+  if (group.parked_by_failure) line["parked_by_failure"] = true;
+  return line;
 }
 
 Json export_line(const std::string& queue, const MessageSummary& message) {

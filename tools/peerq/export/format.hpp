@@ -49,6 +49,7 @@ struct ExportedGroup {
   std::string group_id;
   bool paused = false;
   bool parked = false;
+  bool parked_by_failure = false;
 };
 
 struct ExportedMessage {

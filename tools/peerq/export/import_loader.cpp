@@ -287,7 +287,9 @@ void ImportLoader::add_setting(const ExportRecord& record) {
   if (const auto* group = std::get_if<ExportedGroup>(&record)) {
     const Queue queue = need(service_.open_queue(group->queue));
     if (group->paused) need(queue.pause_group(group->group_id));
-    if (group->parked) need(queue.park_group(group->group_id));
+    if (group->parked)
+      need(group->parked_by_failure ? park_failed_group(queue, group->group_id)
+                                    : queue.park_group(group->group_id));
     totals_.filled_queues.insert(group->queue);
     return;
   }

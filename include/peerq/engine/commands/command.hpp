@@ -363,10 +363,12 @@ struct Transact {
 };
 
 enum class GroupVerb : std::uint8_t {
-  pause,   ///< deliveries stop
-  resume,  ///< deliveries continue
-  park,    ///< as if its first message had used up its attempts under `park_group`
-  unpark   ///< also resets the receive count of its first message
+  pause,         ///< deliveries stop
+  resume,        ///< deliveries continue
+  park,          ///< until it is unparked, even if a failure has parked it already
+  unpark,        ///< also resets the receive count of its first message
+  park_failed,   ///< as if its first message had failed; in an empty group, the first one to arrive
+  unpark_failed  ///< as `unpark`, but only if a failure has parked it; the reply then counts it
 };
 
 /// Changes the state of one group on behalf of an operator.
@@ -381,6 +383,13 @@ struct ChangeGroup {
                                         .fanout = Fanout::custom,
                                         .audit = custom_audit};
   static void fields(auto& self, auto visit) { visit(self.queue, self.verb, self.group_id); }
+  Feature feature() const noexcept {
+    return verb >= GroupVerb::park_failed ? features::parking_causes : features::none;
+  }
+  /// Whether the command stops the group's deliveries.
+  bool holds() const noexcept {
+    return verb == GroupVerb::pause || verb == GroupVerb::park || verb == GroupVerb::park_failed;
+  }
 };
 
 /// Moves the ready messages of a dead-letter queue back to their sources, or to `target` (S39). A queue runs
@@ -645,7 +654,7 @@ struct Command {
 
 // Whether a decoded number is a value of its enum. Every enum in a command needs an overload.
 constexpr bool is_enumerator(Verb verb) noexcept { return verb <= Verb::reject; }
-constexpr bool is_enumerator(GroupVerb verb) noexcept { return verb <= GroupVerb::unpark; }
+constexpr bool is_enumerator(GroupVerb verb) noexcept { return verb <= GroupVerb::unpark_failed; }
 constexpr bool is_enumerator(MemberVerb verb) noexcept { return verb <= MemberVerb::pass_vote; }
 constexpr bool is_enumerator(ShardVerb verb) noexcept { return verb <= ShardVerb::recover; }
 constexpr bool is_enumerator(MissedRuns missed) noexcept { return missed <= MissedRuns::all; }

@@ -164,6 +164,9 @@ struct GroupInfo {
   WallTime held_until = {};
   /// The first ready message of a group that is parked or has `held_until`.
   std::optional<MessageId> blocked_by = {};
+  bool parked_by_failure = false;
+  /// That of the message `blocked_by`.
+  std::string last_error = {};
 };
 
 struct GroupPage {

@@ -170,6 +170,14 @@ struct Event {
   std::uint64_t count = 0;
 };
 
+/// A group that a failure has just parked (S45).
+struct ParkedGroup {
+  QueueId queue;
+  std::string group_id;
+  /// Otherwise the message has used up its attempts.
+  bool was_rejected = false;
+};
+
 /// What applying one entry caused.
 struct Effects {
   /// One per command.
@@ -197,6 +205,7 @@ struct Effects {
   /// Queues that were deleted, whether or not the shard knew them.
   std::vector<QueueId> deleted;
   std::vector<Event> events;
+  std::vector<ParkedGroup> parked_groups;
   /// The entry stopped at a limit, such as the budget of due rows. Another entry should follow soon.
   bool more_due = false;
   /// Rows are left to reclaim.
@@ -220,6 +229,7 @@ struct Effects {
     members = shards = false;
     deleted.clear();
     events.clear();
+    parked_groups.clear();
     more_due = reclaims = false;
   }
 };

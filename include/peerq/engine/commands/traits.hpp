@@ -13,7 +13,7 @@ inline namespace v1 {
 
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
-inline constexpr std::uint16_t entry_version = 11;
+inline constexpr std::uint16_t entry_version = 12;
 /// The version of every new entry that needs no later one. Each peer that this release talks to reads it.
 inline constexpr std::uint16_t entry_version_floor = 11;
 /// The version of the first release's entries, which follow none of the `EntryRules`.
@@ -53,6 +53,8 @@ struct EntryRules {
   constexpr bool counts_expired_leases() const noexcept { return version >= 11; }
   /// A reject can park its FIFO group (S45).
   constexpr bool parks_rejected_groups() const noexcept { return version >= 11; }
+  /// A group records the message whose failure parks it, and continues when that message expires (S63).
+  constexpr bool records_failed_messages() const noexcept { return version >= 12; }
 };
 
 /// Something that needs an entry version above the floor.
@@ -70,6 +72,7 @@ struct Feature {
 namespace features {
 
 inline constexpr Feature none{};
+inline constexpr Feature parking_causes{"the causes of parked groups", 12};
 
 }  // namespace features
 

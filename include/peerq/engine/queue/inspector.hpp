@@ -229,11 +229,14 @@ class Inspector {
     info.in_flight = row->in_flight;
     info.open = row->ranks != 0;
     info.parked = row->parked;
+    info.parked_by_failure = row->parked_by_failure;
     info.held_until = row->held_until;
     if (!row->parked && row->held_until.ms == 0) return info;
     if (const auto first = groups_.head_of(queue, named->group, row->levels)) {
       const MessageKey key{queue.id, first->key.sequence};
-      info.blocked_by = require_message(tables_, key).id(key);
+      const MessageRow message = require_message(tables_, key);
+      info.blocked_by = message.id(key);
+      info.last_error = read_note(tables_, key, message).last_error;
     }
     return info;
   }

@@ -18,6 +18,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -34,6 +35,7 @@
 #include "peerq/engine/queue/handovers.hpp"
 #include "peerq/engine/queue/inspector.hpp"
 #include "peerq/engine/queue/message_admin.hpp"
+#include "peerq/engine/queue/parking_forecast.hpp"
 #include "peerq/engine/queue/publisher.hpp"
 #include "peerq/engine/queue/queue_admin.hpp"
 #include "peerq/engine/queue/receiver.hpp"
@@ -94,6 +96,10 @@ class QueueEngine {
   DepthChange depth_change(const Transact::Part& part) const;
   /// Zero for an unknown queue.
   ParkedCounts parked(QueueId queue) const;
+  /// The earliest time at which an entry with these commands, stamped `now`, can lead to a group that a
+  /// failure parks. It is `now` if the entry itself may park one. A later time is the end of a lease that the
+  /// commands set, which matters to the entries that are proposed before this one is applied.
+  std::optional<LeaseTime> earliest_parking(std::span<const Command> commands, LeaseTime now) const;
   /// Whether a receive with this attempt id may still have live leases (S21).
   bool remembers(QueueId queue, std::string_view attempt_id) const;
   /// Whether a reply is stored for this request of a session (S18).
@@ -176,6 +182,7 @@ class QueueEngine {
   detail::QueueAdmin<T> queue_admin_{state_, schedules_, redrives_, reclaimer_};
   detail::SessionRequests<T> sessions_{state_, settler_};
   detail::Sweeper<T> sweeper_{state_, schedules_, redrives_, sessions_};
+  detail::ParkingForecast<T> parking_forecast_{state_, sessions_};
   detail::Browser<T> browser_{state_};
   detail::Inspector<T> inspector_{state_, browser_};
   detail::Handovers<T> handovers_{state_, sessions_, inspector_};
@@ -324,6 +331,12 @@ ParkedCounts QueueEngine<T>::parked(QueueId queue) const {
   const detail::QueueContext* found = state_.queues.find(queue);
   if (found == nullptr) return {};
   return {found->row.parked, found->row.parked_groups};
+}
+
+template <Tables T>
+std::optional<LeaseTime> QueueEngine<T>::earliest_parking(std::span<const Command> commands,
+                                                          LeaseTime now) const {
+  return parking_forecast_.earliest(commands, now);
 }
 
 template <Tables T>

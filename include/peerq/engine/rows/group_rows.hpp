@@ -89,7 +89,7 @@ struct GroupRow {
   /// Increases with each lease of a FIFO group, to detect receipts from an earlier one (S32).
   std::uint64_t lease = 0;
   bool paused = false;
-  /// Waits for an operator (S45).
+  /// Waits for an operator (S45), or for the expiry of `failed_message`.
   bool parked = false;
   /// End of a retry delay that holds a FIFO group (S46); 0 = none.
   WallTime held_until;
@@ -104,6 +104,10 @@ struct GroupRow {
   bool separate_leases = false;
   /// The latest due time of the messages that were sent to this FIFO group under S87; 0 = none.
   WallTime last_due = {};
+  /// False also for a group that an entry before version 12 parked.
+  bool parked_by_failure = false;
+  /// With `parked_by_failure`: the message whose expiry unparks the group (S63); 0 = the next to be ready.
+  Sequence failed_message = {};
 
   friend bool operator==(const GroupRow&, const GroupRow&) = default;
   static void layout(auto& archive, auto& row) {
@@ -119,12 +123,15 @@ struct GroupRow {
     archive.field(row.held_until);
     TokenBucket::layout(archive, row.bucket);
     archive.field(row.timer);
-    const bool has_sqs_state = row.separate_leases || row.last_due.ms != 0;
-    if (archive.more(row.droppable || row.waits || has_sqs_state)) archive.field(row.droppable);
-    if (archive.more(row.waits || has_sqs_state)) archive.field(row.waits);
-    if (!archive.more(has_sqs_state)) return;
+    const bool has_tail = row.separate_leases || row.last_due.ms != 0 || row.parked_by_failure;
+    if (archive.more(row.droppable || row.waits || has_tail)) archive.field(row.droppable);
+    if (archive.more(row.waits || has_tail)) archive.field(row.waits);
+    if (!archive.more(has_tail)) return;
     archive.field(row.separate_leases);
     archive.field(row.last_due);
+    if (!archive.more(row.parked_by_failure)) return;
+    archive.field(row.parked_by_failure);
+    archive.field(row.failed_message);
   }
 };
 

@@ -147,6 +147,10 @@ class QueueMachineOver final
     return read(&Engine::depth_change, part);
   }
   engine::ParkedCounts parked(QueueId queue) override { return read(&Engine::parked, queue); }
+  std::optional<LeaseTime> earliest_parking(std::span<const engine::Command> commands,
+                                            LeaseTime now) override {
+    return read(&Engine::earliest_parking, commands, now);
+  }
   bool remembers(const engine::Origin& origin) override {
     return this->guarded([&] { return this->engine_.remembers(origin); });
   }

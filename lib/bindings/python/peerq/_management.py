@@ -278,12 +278,16 @@ class QueueManagement(Member):
         self._change_group(library.peerq_queue_resume_group, group_id, timeout)
 
     def park_group(self, group_id: Body | uuid.UUID, *, timeout: Duration | None = None) -> None:
-        """Parks a group of a FIFO queue, as if its first message had used up its attempts."""
+        """Parks a group of a FIFO queue until it is resumed, even if its messages expire."""
         self._change_group(library.peerq_queue_park_group, group_id, timeout)
 
     def resume_parked_group(self, group_id: Body | uuid.UUID, *, timeout: Duration | None = None) -> None:
         """Unparks a group, and gives its first message new attempts."""
         self._change_group(library.peerq_queue_resume_parked_group, group_id, timeout)
+
+    def resume_parked_groups(self, *, all_groups: bool = False, timeout: Duration | None = None) -> int:
+        """Resumes the groups that failures have parked, or all parked groups, and returns their number."""
+        return self._count(library.peerq_queue_resume_parked_groups, all_groups=all_groups, timeout=timeout)
 
     def _record(self, function: Callable[..., int]) -> builtins.list[tuple[str, str]]:
         record = interruptibly(create, function, library.peerq_record_free, self._handle.get())

@@ -54,6 +54,7 @@ PROTOTYPES = {
     "queue_stop_redrive": "i:ppp", "queue_put_schedule": "i:psspzpp", "queue_schedules": "i:pppp",
     "queue_remove_schedule": "i:psppp", "queue_list_groups": "i:pppp", "queue_pause_group": "i:ppzpp",
     "queue_resume_group": "i:ppzpp", "queue_park_group": "i:ppzpp", "queue_resume_parked_group": "i:ppzpp",
+    "queue_resume_parked_groups": "i:pppp",
     "readiness": "i:ppp", "metrics": "i:pppp", "confirm_clock": "i:pp", "backup_start": "i:psppp",
     "log_new": "i:ppp", "options_set_log": "i:ppp", "log_fd": "i:p", "log_read": "i:ppp", "log_free": "v:p",
     "log_print": "i:ssp",

@@ -179,7 +179,8 @@ class Explanation:
 class GroupSummary:
     """A message group. It is `open` if it has a message that its own state does not hold back.
 
-    `blocked_by` is the id of the message at which a FIFO group has stopped. `Queue.get` tells why.
+    `blocked_by` is the id of the message at which a FIFO group has stopped, and `last_error` is its error.
+    A group that is `parked_by_failure` continues when the failed message expires.
     """
 
     group_id: str
@@ -191,6 +192,8 @@ class GroupSummary:
     parked: bool
     held_until: datetime | None
     blocked_by: str | None
+    parked_by_failure: bool = False
+    last_error: str = ""
 
 
 @dataclass(frozen=True)

@@ -193,7 +193,7 @@ bool must_not_be_paced(const Replica& replica, const SettleRequest& settle) {
 bool adds_note(const CommandRequest& command) {
   const auto* change = std::get_if<engine::ChangeGroup>(&command.body);
   if (change == nullptr) return std::holds_alternative<engine::StartRedrive>(command.body);
-  return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
+  return change->holds();
 }
 
 /// Refuses a command that names a topic. The API gives out no `Queue` for a topic, but a call could still

@@ -67,7 +67,12 @@ void join_equal_groups(std::vector<engine::GroupInfo>& groups) {
     total.ready += group.ready;
     total.in_flight += group.in_flight;
     total.held_until = std::max(total.held_until, group.held_until);
-    if (!total.blocked_by) total.blocked_by = group.blocked_by;
+    if (!total.blocked_by) {
+      total.blocked_by = group.blocked_by;
+      total.last_error = std::move(group.last_error);
+    }
+    if (group.parked)
+      total.parked_by_failure = group.parked_by_failure && (!total.parked || total.parked_by_failure);
     total.open = total.open || group.open;
     total.paused = total.paused || group.paused;
     total.parked = total.parked || group.parked;

@@ -68,7 +68,11 @@ void add_groups(QueueService& service, const std::string& prefix) {
   send_and_lease(queue, "leased 0", {.group_id = "leased"});
   send_and_lease(queue, "retrying 0", {.group_id = "retrying"}).nack({.delay = one_week}).value();
   send_and_lease(queue, "parked 0", {.group_id = "parked"}).nack({.delay = 0s, .reason = "poison"}).value();
-  queue.receive({.wait = 30s}).value().at(0).nack({.reason = "still poison"}).value();
+  if (keeps_format()) {
+    queue.park_group("parked").value();
+  } else {
+    queue.receive({.wait = 30s}).value().at(0).nack({.reason = "still poison"}).value();
+  }
   queue.pause_group("paused").value();
   for (int i = 1; i <= 3; ++i) {
     for (const char* group : {"leased", "retrying", "parked", "paused", "open"})

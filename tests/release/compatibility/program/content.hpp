@@ -1,6 +1,7 @@
 #pragma once
 // A fixed set of queues, messages, schedules, sessions and users that covers everything peerq stores.
 
+#include <cstdlib>
 #include <peerq/peerq.hpp>
 #include <string>
 #include <vector>
@@ -22,6 +23,9 @@ template <class Queue>
 void send_batch(const Queue& queue, const std::vector<peerq::Message>& batch) {
   all_succeeded(send_each(queue, batch)).value();
 }
+
+/// Whether the content must leave out what raises the format above the last release's.
+inline bool keeps_format() { return std::getenv("COMPATIBILITY_KEEPS_FORMAT") != nullptr; }
 
 /// Creates the content. The names of all its queues and users begin with `prefix`. Throws when a call fails.
 void populate(peerq::QueueService& service, const std::string& prefix);

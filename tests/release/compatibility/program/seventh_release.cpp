@@ -13,6 +13,7 @@
 #include <peerq/server.hpp>
 #include <peerq/transports/inproc.hpp>
 
+#include "content.hpp"
 #include "fifth_release.hpp"
 #include "listing.hpp"
 #include "sixth_release.hpp"
@@ -124,8 +125,10 @@ void add_seventh_content(Node& node, const std::string& half, const std::optiona
   fifth_release().add_content(node, half);
   add_private_requests(node, prefix);
   add_expired_leases(node, prefix);
-  add_rejected_groups(node, prefix + "steps", QueuePlacement::shared);
-  add_rejected_groups(node, prefix + "spread_steps", QueuePlacement::spread);
+  if (!keeps_format()) {
+    add_rejected_groups(node, prefix + "steps", QueuePlacement::shared);
+    add_rejected_groups(node, prefix + "spread_steps", QueuePlacement::spread);
+  }
   add_bridged_lifetime(node, prefix + "bridged");
   add_delayed_replacement(node, prefix + "replaced");
 

@@ -185,7 +185,7 @@ TEST_CASE("an unknown kind of command and an unknown verb are corrupt") {
   *kind = std::byte{100};
   CHECK(decoder->decode(entry).error() == errc::corrupt);
   CHECK(decoder->decode(test::codec().encode_entry({}, {&settle, 1})).error() == errc::corrupt);
-  const engine::Command change{{}, engine::ChangeGroup{QueueId(1), static_cast<engine::GroupVerb>(4), {}}};
+  const engine::Command change{{}, engine::ChangeGroup{QueueId(1), static_cast<engine::GroupVerb>(6), {}}};
   CHECK(decoder->decode(test::codec().encode_entry({}, {&change, 1})).error() == errc::corrupt);
 }
 

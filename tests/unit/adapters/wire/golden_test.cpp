@@ -439,6 +439,15 @@ TEST_CASE("configurations are written as they were always written") {
           8));
 }
 
+TEST_CASE("the rows that format 8 has extended keep their bytes") {
+  GroupRow group;
+  group.parked = group.parked_by_failure = true;
+  group.failed_message = Sequence::make(10, 4);
+  RowLines lines;
+  lines.add("GroupRow, parked by a failure", {queue, 3}, group);
+  compare("rows_8.txt", lines.text());
+}
+
 TEST_CASE("keys and rows are written as they were always written and can be read") {
   RowLines lines;
   add_message_rows(lines);

@@ -63,9 +63,9 @@ PEERQ_FIELDS(port::DiskUsage, a, b, c)
 PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
 #undef PEERQ_FIELDS
 
-/// Without `blocked_by`, which is tested through the API: golden frames are older.
+/// Without `blocked_by` and the later fields, which are tested through the API: golden frames are older.
 auto fields_of(auto& group, engine::GroupInfo*) {
-  auto& [a, b, c, d, e, f, g, h, blocked_by] = group;
+  auto& [a, b, c, d, e, f, g, h, blocked_by, parked_by_failure, last_error] = group;
   return std::tie(a, b, c, d, e, f, g, h);
 }
 

@@ -57,7 +57,8 @@ TEST_CASE("rollback: the rows have only the fields that 0.6.0 reads") {
   storage::OrderedRows::for_each(count);
   // Only entries of a newer version may set a new field or fill a new table. Count those here, with that
   // version, once a test shows it.
-  CHECK(fields.count == 440);
+  constexpr std::size_t of_version_12 = 2;  // why a group was parked
+  CHECK(fields.count == 440 + of_version_12);
 }
 
 TEST_CASE("rollback: the upgrade page lists what raises each new directory format") {

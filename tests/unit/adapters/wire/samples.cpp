@@ -380,7 +380,7 @@ Sample random_entry(const port::Codec& codec, std::uint64_t seed) {
         break;
       case 7:
         add(sample,
-            engine::ChangeGroup{queue, static_cast<engine::GroupVerb>(draw.below(4)),
+            engine::ChangeGroup{queue, static_cast<engine::GroupVerb>(draw.below(6)),
                                 sample.keep(draw.text(128))},
             origin);
         break;

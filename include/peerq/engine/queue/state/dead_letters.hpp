@@ -45,6 +45,7 @@ class DeadLetters {
 
   /// Dead-letters or discards a message whose time-to-live or retention has passed.
   void expire(QueueContext& queue, const MessageKey& key, MessageRow& row, Cause cause) {
+    if (row.group != 0) groups_.note_expiry(queue, row.group, key.sequence);
     if (queue.keeps_expired() && try_dead_letter(queue, key, row, cause)) return;
     outcomes_.record(key, row, Fate::expired, cause);
     ++queue.row.expired;
@@ -70,10 +71,12 @@ class DeadLetters {
     return true;
   }
 
-  /// Parks a FIFO group with the failed message at its head, until an operator unparks it (S45).
+  /// Parks a FIFO group with the failed message at its head, until it is unparked (S45, S63).
   bool park_group(QueueContext& queue, const MessageKey& key, MessageRow& row, Cause cause) {
     record_parking(queue, key, row, cause);
-    groups_.require(queue, row.group).row.parked = true;
+    GroupRow& group = groups_.require(queue, row.group).row;
+    if (groups_.park_for(group, key.sequence))
+      entry_.effects->parked_groups.push_back({queue.id, group.name, cause == Cause::rejected});
     messages_.enter_ready(queue, key, row);  // even if expired: the failure takes precedence (S40)
     return true;
   }

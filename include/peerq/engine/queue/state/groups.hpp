@@ -100,7 +100,7 @@ class Groups {
     row.ranks = 0;  // the RankRows are now below `purged_turn`
     row.levels = 0;
     row.droppable = false;
-    row.parked = false;
+    set_parked(row, false);
     row.separate_leases = false;
     row.last_due = WallTime{};
     row.purges = queue.row.purges;
@@ -223,6 +223,8 @@ class Groups {
     tables_.template insert<GroupOrderRow>({queue.id, row.group, level, key.sequence},
                                            GroupOrderRow{row.priority});
     queue.heads.note(row.group, level, key.sequence);
+    if (group.row.parked_by_failure && group.row.failed_message == Sequence{0})
+      group.row.failed_message = key.sequence;
     ++group.row.ready;
     group.row.levels = static_cast<std::uint16_t>(group.row.levels | 1U << level);
     unsigned head_ring = 0;
@@ -255,6 +257,25 @@ class Groups {
 
   /// Records that a message of the group left the queue.
   void remove_live(QueueContext& queue, std::uint64_t number) { --require(queue, number).row.live; }
+
+  /// Parks a group for the failure of a message. One that is parked already keeps its cause, and the result
+  /// is false. Does not call `place`.
+  bool park_for(GroupRow& row, Sequence failed) const {
+    if (std::exchange(row.parked, true)) return false;
+    if (entry_.rules().records_failed_messages()) {
+      row.parked_by_failure = true;
+      row.failed_message = failed;
+    }
+    return true;
+  }
+
+  /// Lets the group continue if the failure of this message, which is expiring, has parked it (S63).
+  void note_expiry(QueueContext& queue, std::uint64_t number, Sequence expired) {
+    GroupRow& row = require(queue, number).row;
+    if (!row.parked_by_failure || row.failed_message != expired) return;
+    set_parked(row, false);
+    place(queue, number, row);
+  }
 
   /// Holds a FIFO group for a retry delay; time 0 releases it (S46). Does not call `place`.
   void hold_until(QueueContext& queue, std::uint64_t number, GroupRow& row, WallTime until) {
@@ -306,19 +327,24 @@ class Groups {
     }
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
-    if (command.verb == GroupVerb::park && !queue->is_fifo()) {
+    if (command.holds() && command.verb != GroupVerb::pause && !queue->is_fifo()) {
       return fail(reply, errc::not_supported, "only groups of a FIFO queue are parked; pause it");
     }
     const std::uint64_t number = find_or_create(*queue, as_text(command.group_id));
     GroupRow& group = require(*queue, number).row;
     // The group's new part gets the command too.
-    const bool holds = command.verb == GroupVerb::pause || command.verb == GroupVerb::park;
-    if (holds && group.live == 0 && queue->successor_of(group.name) != QueueId()) return;
+    if (command.holds() && group.live == 0 && queue->successor_of(group.name) != QueueId()) return;
     switch (command.verb) {
       case GroupVerb::pause: group.paused = true; break;
       case GroupVerb::resume: group.paused = false; break;
-      case GroupVerb::park: group.parked = true; break;
+      case GroupVerb::park: set_parked(group, true); break;
       case GroupVerb::unpark: unpark(*queue, number, group); break;
+      case GroupVerb::park_failed: park_for(group, first_message(*queue, number, group)); break;
+      case GroupVerb::unpark_failed:
+        if (!group.parked_by_failure) break;
+        unpark(*queue, number, group);
+        reply.add_affected();
+        break;
     }
     place(*queue, number, group);
   }
@@ -440,9 +466,25 @@ class Groups {
     }
   }
 
+  /// Also forgets the failure that has parked the group.
+  static void set_parked(GroupRow& group, bool parked) noexcept {
+    group.parked = parked;
+    group.parked_by_failure = false;
+    group.failed_message = Sequence{0};
+  }
+
+  /// The first message of a FIFO group that is ready or in flight, or 0.
+  Sequence first_message(const QueueContext& queue, std::uint64_t number, const GroupRow& group) const {
+    const auto leased = first_in_flight(queue, number, Sequence{0});
+    const auto ready = head_of(queue, number, group.levels);
+    if (!ready) return leased.value_or(Sequence{0});
+    return std::min(ready->key.sequence, leased.value_or(lane_end));
+  }
+
   /// Also resets the receive count of the group's first message (S67).
   void unpark(QueueContext& queue, std::uint64_t number, GroupRow& group) {
-    if (!std::exchange(group.parked, false)) return;
+    if (!group.parked) return;
+    set_parked(group, false);
     const auto first = head_of(queue, number, group.levels);
     if (!first) return;
     const MessageKey key{queue.id, first->key.sequence};

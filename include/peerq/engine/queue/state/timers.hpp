@@ -129,6 +129,9 @@ class Timers {
     return due && entry_.take_due_row() ? due : std::nullopt;
   }
 
+  /// The earliest deadline of a lease, or `never()`.
+  LeaseTime next_lease_due() const { return lease_due_.next_due(tables_); }
+
   std::optional<GroupTimerRow::Key> take_due_rate_timer() {
     const auto due = rate_due_.first_due(tables_, entry_.lease_now());
     return due && entry_.take_due_row() ? due : std::nullopt;
