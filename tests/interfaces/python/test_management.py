@@ -115,7 +115,7 @@ class Inspecting(JobsCase):
         orders = self.service.queue("orders", type="fifo")
         for group in "abc":
             orders.send("order", group_id=group)
-            orders.receive()[0].reject("outage")
+            orders.receive().reject("outage")
         orders.park_group("c")
         self.assertEqual([(each.parked_by_failure, each.last_error) for each in orders.list_groups("parked")],
                          [(True, "outage"), (True, "outage"), (False, "outage")])

@@ -67,6 +67,8 @@ class ParkingForecast {
     for (const SettleItem& item : settle.items) {
       if (settle.verb == Verb::reject) {
         if (item.value_ms == reject_may_park && rejects_park_groups(queue->config.options)) return at_once;
+      } else if (queue->config.options.max_receives == 0) {
+        return never;
       } else if (settle.verb == Verb::extend && item.value_ms > 0) {
         delay = std::min<Milliseconds>({delay, Milliseconds(item.value_ms), limits::max_lease_time_max});
       } else if (last_attempt(settle.queue, item.lease.sequence)) {

@@ -193,7 +193,7 @@ class GroupSummary:
     held_until: datetime | None
     blocked_by: str | None
     parked_by_failure: bool = False
-    last_error: str = ""
+    last_error: str | None = None
 
 
 @dataclass(frozen=True)
