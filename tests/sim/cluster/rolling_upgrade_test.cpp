@@ -84,10 +84,10 @@ TEST_CASE("S45 the log names 50 parked groups in a minute, and says where to fin
   SimRig rig;
   const Queue steps = rig.create("steps", {.type = QueueType::fifo, .max_receives = 1});
   const auto park = [&](const Bodies& groups) {
-    for (const std::string& group : groups) REQUIRE(steps.send("step", {.group_id = group}));
-    // A lease this short ends before its receive is applied.
-    for (std::size_t leased = 0; leased < groups.size();)
-      leased += steps.receive({.max_messages = 100, .visibility_timeout = 1ms}).value().size();
+    for (const std::string& group : groups) {
+      REQUIRE(steps.send("step", {.group_id = group}));
+      REQUIRE(steps.receive({.visibility_timeout = 1ms}));  // can end before the receive is applied
+    }
     rig.run_for(1min);
   };
   park(numbered(60));
