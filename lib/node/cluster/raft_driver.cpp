@@ -114,7 +114,10 @@ void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime n
   auto& raft = std::get<port::PeerMessage>(message.what);
   if (auto* append = std::get_if<port::AppendEntries>(&raft.body)) {
     if (is_overloaded()) append->records.clear();
-    if (raft.term >= replica_.group->term()) contact_.on_append(from, raft.term, now);
+    if (raft.term >= replica_.group->term()) {
+      contact_.on_append(from, raft.term, now);
+      elections_.note_leader(from, raft.term);
+    }
   }
   if (const auto* vote = std::get_if<port::RequestVote>(&raft.body)) {
     idle.wake();
@@ -224,6 +227,7 @@ bool RaftDriver::poll() {
     });
     if (group.leading() && is_due) send_heartbeats();
     status.poll_catch_up();
+    if (group.leading()) elections_.note_leader(context_.self, group.term());
     has_had_leader_ = has_had_leader_ || group.leader() != PeerId();
   }
   // Keep the published status up to date while closing, because `Shutdown` uses that status to choose the

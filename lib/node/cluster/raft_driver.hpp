@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/cluster/election_log.hpp"
 #include "node/cluster/heartbeat_timer.hpp"
 #include "node/cluster/leader_contact.hpp"
 #include "node/cluster/peer_outbox.hpp"
@@ -183,6 +184,7 @@ class RaftDriver {
   QuietTrimmer trimmer_{shard_, sender};
   /// True if this replica has known a leader at any time since it started.
   bool has_had_leader_ = false;
+  ElectionLog elections_{context_, replica_};
 };
 
 }  // namespace peerq::node
