@@ -147,6 +147,9 @@ struct ClusterStatus {
   /// There is a leader, and a majority of the voters is reachable and can store entries, so requests can be
   /// committed. True for a single node.
   bool has_quorum = true;
+  /// How many more voters can fail before the cluster loses its quorum: 1 for three that work, and 0 for two.
+  /// It is also 0 without a quorum, and for a single node.
+  std::uint32_t tolerated_failures = 0;
   /// The shards of spread queues, also on a single node. The fields above are about the other queues.
   std::vector<ShardSummary> shards = {};
   ShardOptions shard_options = {};
@@ -177,6 +180,10 @@ struct ClusterStatus {
     return true;
   }
 };
+
+/// Returns the cause and the remedy if the cluster works, but would stop with the next voter that fails.
+/// Otherwise, and for a single node, it is empty.
+PEERQ_API std::string redundancy_warning(const ClusterStatus& status);
 
 /// What would stop if all peers of one zone were lost now.
 struct ZoneRisk {

@@ -161,6 +161,8 @@ struct Metrics {
   std::vector<LinkMetrics> links = {};
   /// Of this peer's checkpoints. Under load, calls wait for a slow one.
   LatencyHistogram checkpoint_latency = {};
+  /// As in `ClusterStatus`, and up to a second old. Empty on a single node, and from a server of 0.6.0.
+  std::optional<std::uint64_t> tolerated_failures = {};
 };
 
 /// Whether a node can serve requests now. `HttpServer` shows it at `/healthz` and `/readyz`, which take GET

@@ -36,6 +36,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No replica of a spread shard runs; see peerq cluster status"
+      - alert: PeerqSurvivesNoLoss
+        # A peer that is cut off reports 0, so the best view counts.
+        expr: max by (job) (peerq_tolerated_failures) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster survives no loss of a voter; run at least three, and see peerq cluster status"
       - alert: PeerqLinkCut
         expr: peerq_peer_connected == 0 and on (job, peer) max by (job, peer) (peerq_peer_connected) == 1
         for: 1m

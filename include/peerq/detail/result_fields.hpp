@@ -223,7 +223,8 @@ void list_fields(MaybeConst<Metrics> auto& self, auto visit) {
   visit(PEERQ_FIELD(queues), PEERQ_FIELD(queues_omitted), PEERQ_FIELD(totals), PEERQ_FIELD(users),
         PEERQ_FIELD(users_omitted), PEERQ_FIELD(usage), PEERQ_FIELD(send_latency), PEERQ_FIELD(failed_sends),
         PEERQ_FIELD(commit_latency), PEERQ_FIELD(disk), PEERQ_FIELD(memory), PEERQ_FIELD(shards),
-        PEERQ_FIELD(spread_shards), PEERQ_FIELD(links), PEERQ_FIELD(checkpoint_latency));
+        PEERQ_FIELD(spread_shards), PEERQ_FIELD(links), PEERQ_FIELD(checkpoint_latency),
+        PEERQ_FIELD(tolerated_failures));
 }
 
 #undef PEERQ_FIELD

@@ -10,6 +10,7 @@
 
 #include "api/calls.hpp"
 #include "node/cluster/peer_problems.hpp"
+#include "node/cluster/quorum.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/detail/cluster_details.hpp"
 #include "peerq/engine/catalog/members.hpp"
@@ -60,29 +61,11 @@ std::optional<bool> is_reachable(const port::PeerView& peer, const port::Cluster
   return peer.reachability == port::Reachability::reachable;
 }
 
-/// Whether the voter's acknowledgement can be counted on. A disk at its limit may still have its reserve.
-bool can_acknowledge(const PeerStatus& peer) {
-  switch (peer.problem) {
-    case PeerProblem::disk_full:
-    case PeerProblem::disk_stalled: return peer.lag.value_or(0) == 0;
-    case PeerProblem::old_copy:
-    case PeerProblem::shard_stopped:
-    case PeerProblem::version_too_old: return false;
-    default: return peer.reachable.value_or(true);
-  }
-}
-
-void judge_quorum(ClusterStatus& status) {
-  std::size_t voters = 0;
-  std::size_t able = 0;
-  status.has_leader = false;
-  for (const PeerStatus& peer : status.peers) {
-    if (peer.serves && peer.reachable.value_or(true)) status.has_leader = true;
-    if (!peer.votes) continue;
-    ++voters;
-    if (can_acknowledge(peer)) ++able;
-  }
-  status.has_quorum = status.has_leader && 2 * able > voters;
+void judge_quorum(ClusterStatus& status, const node::Quorum& quorum) {
+  status.has_leader = std::ranges::any_of(
+      status.peers, [](const PeerStatus& peer) { return peer.serves && peer.reachable.value_or(true); });
+  status.has_quorum = status.has_leader && quorum.has_majority();
+  status.tolerated_failures = status.has_quorum ? quorum.tolerated_failures() : 0;
 }
 
 PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
@@ -138,6 +121,12 @@ std::string_view explanation_of(PeerProblem problem) noexcept { return node::exp
 
 std::vector<std::string> warnings_of(const PeerStatus& peer) { return detail::labeled_warnings({}, peer); }
 
+std::string redundancy_warning(const ClusterStatus& status) {
+  if (status.peers.empty() || !status.has_quorum || status.tolerated_failures != 0) return {};
+  const auto voters = std::ranges::count(status.peers, true, &PeerStatus::votes);
+  return node::no_spare_voter_text(static_cast<std::size_t>(voters));
+}
+
 Result<detail::ClusterDetails> detail::cluster_details(QueueService& service) {
   NodeState& node = *Access::state(service);
   auto answer = query(node, node::ReadCluster{}, node.call_timeout());
@@ -147,12 +136,13 @@ Result<detail::ClusterDetails> detail::cluster_details(QueueService& service) {
   ClusterDetails out{
       .status = {.term = term.value, .applied = applied.value, .digest = peerq::hex_of(digest)}};
   ClusterStatus& status = out.status;
+  const node::Quorum quorum(cluster);
   for (auto& peer : cluster.peers) {
     const bool is_current = peer.server.id == cluster.self || peerq::is_reachable(peer, cluster) == true;
     if (peer.disk && is_current) out.disks.emplace(peer.server.id.value, *peer.disk);
     status.peers.push_back(peerq::shown(std::move(peer), cluster));
   }
-  if (!status.peers.empty()) judge_quorum(status);
+  if (!status.peers.empty()) judge_quorum(status, quorum);
   if (!answer->shards) return out;
   status.shard_options = answer->shards->options;
   status.spreading = std::move(answer->spreading);

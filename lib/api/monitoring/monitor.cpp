@@ -187,6 +187,8 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, PrincipalId 
   read_bridge_sources(deadline);
   if (root->is_closing()) return errc::closed;  // the survey has left out the shards that had closed
   out.spread_shards = catalog->shards->shards.size();
+  if (parts_.node->is_clustered())
+    out.tolerated_failures = root->board()->get(data_shard)->tolerated_failures;
   const node::Meters& meters = *root->environment().meters;
   add_user_metrics(meters, *catalog->permissions, viewer, options.max_users, out);
   out.send_latency = histogram_of(meters.send_latency);

@@ -45,6 +45,7 @@ Json view_of_cluster(const peerq::detail::ClusterDetails& cluster) {
   view["term"] = view_of(status.term);
   view["has_leader"] = status.has_leader;
   view["has_quorum"] = status.has_quorum;
+  view["tolerated_failures"] = status.tolerated_failures;
   view["peers"] = Json::array();
   for (const PeerStatus& peer : status.peers) view["peers"].push_back(view_of_peer(cluster, peer));
   view["shards"] = Json::array();

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string>
 
 #include "peerq/detail/cluster_details.hpp"
 
@@ -56,6 +57,10 @@ std::vector<HealthProblem> problems_of(const ClusterStatus& cluster, const DiskM
   else if (!readiness.ready)
     out.push_back({true, "this server is not ready: " + readiness.reason});
   for (const PeerStatus& peer : cluster.peers) add_peer_problems(out, peer, with_addresses);
+  // A failed peer is named above, and needs no second line.
+  const std::string warning = redundancy_warning(cluster);
+  if (!warning.empty() && std::ranges::none_of(out, &HealthProblem::is_severe))
+    out.push_back({false, warning});
   add_shard_problems(out, cluster);
   if (is_nearly_full(disk)) {
     out.push_back({false, fmt::format("this server has room for only {} MiB more of messages",

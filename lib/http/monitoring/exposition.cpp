@@ -249,6 +249,10 @@ std::string exposition_of(const Metrics& metrics, const Readiness& readiness, To
   add_resource_series(metrics.disk, metrics.memory, out);
   for (const ShardMetrics& shard : metrics.shards) add_shard_series(shard, out);
   out.add("spread_shards", "Spread shards of the whole cluster.", metrics.spread_shards);
+  if (metrics.tolerated_failures) {
+    out.add("tolerated_failures", "How many more voters can fail before the cluster loses its quorum.",
+            *metrics.tolerated_failures);
+  }
   for (const LinkMetrics& link : metrics.links) {
     out.add("peer_connected", "1 if this peer is connected to that one.", link.is_connected,
             {{"peer", std::to_string(link.peer)}});

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "node/cluster/peer_problems.hpp"
+#include "node/cluster/quorum.hpp"
 #include "peerq/engine/catalog/members.hpp"
 
 namespace peerq::node {
@@ -28,6 +29,8 @@ constexpr auto view_interval = std::chrono::milliseconds(250);
 /// How often a peer checks its connections, its leader and the condition of its disk.
 constexpr auto health_check_pause = std::chrono::milliseconds(500);
 constexpr auto leaderless_log_delay = std::chrono::seconds(10);
+/// A cluster that tolerates no failure is logged after this many checks, so that a quick restart is not.
+constexpr std::uint32_t spareless_log_checks = std::chrono::seconds(5) / health_check_pause;
 
 /// Copies what the leader has reported about a member (`told`) into this follower's row for that member. A
 /// follower knows from its own Raft logs who the members are. But it hears only from the leader, so it
@@ -86,6 +89,7 @@ void PeerHealth::poll() {
   if (context.is_spread()) return;
   log_disk(context.self, disk.is_slow, disk.is_low);
   log_leader();
+  check_redundancy();
   measure_own_disk();
 }
 
@@ -159,6 +163,22 @@ void PeerHealth::log_leader() {
         LogLevel::warning,
         "this peer has heard from no leader for 10 s; check that a majority of the voters is reachable");
   }
+}
+
+/// Publishes how many failures the cluster tolerates. Only the leader logs that it tolerates none.
+void PeerHealth::check_redundancy() {
+  const Context& context = services_.context;
+  const bool leads = view_.serves_both();
+  const Quorum quorum = leads ? Quorum(view()) : Quorum(leaders_view_);
+  const std::uint32_t tolerated =
+      leads || context.is_recent(leaders_view_at_) ? quorum.tolerated_failures() : 0;
+  if (tolerated != view_[data_shard].tolerated_failures) view_.edit().tolerated_failures = tolerated;
+  if (tolerated != 0 && checks_without_spare_ >= spareless_log_checks)
+    context.observer->log(LogLevel::info, "the cluster survives the loss of a voter again");
+  if (tolerated != 0) checks_without_spare_ = 0;
+  if (tolerated != 0 || !leads || !quorum.has_majority()) return;
+  if (++checks_without_spare_ == spareless_log_checks)
+    context.observer->log(LogLevel::warning, no_spare_voter_text(quorum.voters));
 }
 
 void PeerHealth::view_for_followers(port::ClusterView& view) {

@@ -73,6 +73,7 @@ class PeerHealth {
   void log_change(PeerId peer, port::PeerProblem problem);
   void log_disk(PeerId peer, bool is_slow, bool is_low);
   void log_leader();
+  void check_redundancy();
   void log(LogLevel level, PeerId peer, std::string_view text) const;
 
   const ShardServices& services_;
@@ -90,6 +91,8 @@ class PeerHealth {
   /// The time since which the main store has had no leader, and whether the lack of a leader has been logged.
   SteadyTime leaderless_since_ = SteadyTime::never();
   bool is_leaderless_logged_ = false;
+  /// The checks that this peer has made as the leader since the cluster last tolerated a failure.
+  std::uint32_t checks_without_spare_ = 0;
   /// The leader's last view, and the time at which it was made or received. The leader may be this peer.
   port::ClusterView leaders_view_;
   SteadyTime leaders_view_at_;

@@ -195,6 +195,8 @@ struct ShardStatus {
   /// - A single node keeps applying entries. The sessions in `sessions` are up to date, but those that the
   ///   scan has not reached may be missing.
   bool is_loading = false;
+  /// As in `ClusterStatus`. Only the data shard of the main store fills this field.
+  std::uint32_t tolerated_failures = 0;
 };
 
 /// The newest status of every shard. **Thread** any.

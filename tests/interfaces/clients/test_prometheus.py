@@ -64,6 +64,21 @@ class SingleNode(harness.ServerTest):
         }]}))
         harness.run([program("promtool"), "test", "rules", cases])
 
+    def test_a_cluster_that_survives_no_loss_fires_an_alert_and_a_cut_off_peer_does_not(self):
+        values = {("two", "a"): 0, ("two", "b"): 0, ("three", "a"): 1, ("three", "b"): 0}
+        cases = self.server.directory / "redundancy.json"
+        cases.write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+            "interval": "1m",
+            "input_series": [{"series": f'peerq_tolerated_failures{{job="{job}",instance="{peer}"}}',
+                              "values": f"{value}+0x10"} for (job, peer), value in values.items()],
+            "promql_expr_test": [{
+                "expr": 'count by (job) (ALERTS{alertname="PeerqSurvivesNoLoss",alertstate="firing"})',
+                "eval_time": "10m",
+                "exp_samples": [{"labels": '{job="two"}', "value": 1}],
+            }],
+        }]}))
+        harness.run([program("promtool"), "test", "rules", cases])
+
     def test_the_manual_lists_every_series(self):
         manual = (harness.SOURCE / "docs/manual/node/monitoring.md").read_text()
         names = re.findall(r"^# TYPE peerq_(\w+)", self.server.metrics(), re.MULTILINE)
@@ -136,8 +151,10 @@ class Cluster(harness.ServerTest):
         harness.wait_until(lambda: get("/readyz").status == 200 and sent in get("/metrics").text, "readiness")
         served = set(re.findall(r"^peerq_\w+", get("/metrics").text, re.MULTILINE))
         self.assertEqual(set(re.findall(r"peerq_\w+", RULES.read_text())) - served, set())
+        harness.wait_until(lambda: "peerq_tolerated_failures 1\n" in get("/metrics").text, "a spare voter")
         for peer in self.server.peers[1:]:
             peer.kill()
+            harness.wait_until(lambda: "peerq_tolerated_failures 0\n" in get("/metrics").text, "no spare")
         harness.wait_until(lambda: "no quorum" in get("/readyz").text, "the loss of the quorum")
         harness.wait_until(lambda: 'shard_has_leader{shard="data"} 0' in get("/metrics").text, "no leader")
         self.assertEqual((get("/readyz").status, get("/healthz").status), (503, 200))

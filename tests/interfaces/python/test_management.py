@@ -267,6 +267,7 @@ class Services(JobsCase):
         self.assertEqual((metrics.totals.ready, sum(metrics.send_latency.buckets)), (1, 1))
         self.assertEqual(metrics.send_latency.bounds[0], timedelta(microseconds=100))
         self.assertEqual(metrics.checkpoint_latency.bounds, metrics.send_latency.bounds)
+        self.assertIsNone(metrics.tolerated_failures)
         self.assertIn("data", [shard.name for shard in metrics.shards])
         self.assertEqual(guest.metrics(max_queues=0).queues_omitted, 1)
         guest.close()

@@ -40,9 +40,12 @@ last_voter() {
   for name in a b c; do soon 0 true at $name --json health; done
   soon 0 orders at a queue create orders
   expect 0 '' at a send orders first
+  soon 0 '"tolerated_failures":1' at a --json cluster status
   for leaver in c b; do
     expect 0 'has left the cluster' at $leaver cluster leave
     stop_peer TERM $leaver
+    soon 0 '"has_quorum":true,"tolerated_failures":0' at a --json cluster status
+    soon 0 'warning: the cluster survives no loss of a voter, because it has only' at a cluster status
   done
   if at a cluster leave --wait 500ms >output 2>errors </dev/null; then fail "the last voter has left"; fi
   grep -q 'the last voter of a cluster cannot be removed' errors || fail "no reason: $(cat errors)"

@@ -54,6 +54,65 @@ TEST_CASE("every peer's status reports the unreachable peers and whether there i
   CHECK(rig.row_at(rig.first, rig.third).reachable == false);
 }
 
+TEST_CASE("the status, the metrics and the log say when the cluster survives no loss") {
+  WatchedPeers rig({.full_stack = true});
+  const auto check_tolerated = [&](std::uint32_t count) {
+    for (const std::size_t asked : {rig.first, rig.third}) {
+      CHECK(rig.status_at(asked).tolerated_failures == count);
+      CHECK(redundancy_warning(rig.status_at(asked)).empty() == (count != 0));
+      CHECK(rig.node(asked).metrics().value().tolerated_failures == count);
+    }
+  };
+  const auto warnings = [&](std::string_view text) {
+    return rig.lines_containing(rig.first, LogLevel::warning, text);
+  };
+  check_tolerated(1);
+  rig.kill_and_restart(rig.sick);
+  rig.run_for(10s);
+  CHECK(warnings("survives no loss") == 0);
+
+  rig.isolate(rig.sick);
+  rig.run_for(20s);
+  check_tolerated(0);
+  CHECK(warnings("survives no loss of a voter, because only a bare majority of its 3 voters works") == 1);
+  rig.heal();
+  rig.run_for(5s);
+  check_tolerated(1);
+  CHECK(rig.lines_containing(rig.first, LogLevel::info, "survives the loss of a voter again") == 1);
+
+  REQUIRE(rig.node(rig.first).remove_peer(rig.sick + 1));
+  rig.run_for(10s);
+  check_tolerated(0);
+  CHECK(warnings("survives no loss of a voter, because it has only 2") == 1);
+}
+
+TEST_CASE("R48 the winner logs each election, and a long pause as a warning") {
+  WatchedPeers rig;
+  const auto lines = [&](std::size_t peer, const std::string& text) {
+    return rig.lines_containing(peer, LogLevel::info, text);
+  };
+  const std::string former = "ms after peer " + std::to_string(rig.first + 1) + " was last known to lead";
+  const std::size_t earlier = lines(rig.third, "was elected");
+  rig.make_leader(rig.sick);
+  rig.run_for(10s);
+  CHECK(lines(rig.sick, former) == 2);  // the catalog and the data shard
+  CHECK(lines(rig.third, "was elected") == earlier + 1);
+  CHECK(lines(rig.third, "data shard: peer " + std::to_string(rig.sick + 1) + " was elected leader in term " +
+                             std::to_string(rig.status().term)) == 1);
+
+  const auto warnings = [&] {
+    return rig.lines_containing(rig.first, LogLevel::warning, "data shard: this peer was elected") +
+           rig.lines_containing(rig.third, LogLevel::warning, "data shard: this peer was elected");
+  };
+  CHECK(warnings() == 0);
+  rig.isolate(rig.first);
+  rig.kill(rig.sick);
+  rig.run_for(3s);
+  rig.heal();
+  rig.run_for(5s);
+  CHECK(warnings() == 1);
+}
+
 TEST_CASE("a follower's full or stalled disk is named in the status and the logs, until it recovers (S54)") {
   WatchedPeers rig;
   const bool is_full = GENERATE(true, false);

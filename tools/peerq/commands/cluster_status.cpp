@@ -81,6 +81,7 @@ Json json_row_of(const PeerStatus& peer, const ClusterStatus& status) {
   row["cut_off_from"] = peer.cut_off_from;
   row["has_leader"] = status.has_leader;
   row["has_quorum"] = status.has_quorum;
+  row["tolerated_failures"] = status.tolerated_failures;
   row.update(shard_counts_of(status, peer.id));
   row.update(shards_json(status));
   return row;
@@ -123,6 +124,8 @@ void print_peers(const Common& common, const detail::ClusterDetails& cluster) {
     if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + printable(trouble);
     for (const std::string& warning : warning_notes(peer)) notes += "\n" + printable(warning);
   }
+  if (const std::string warning = redundancy_warning(status); !warning.empty())
+    notes += "\nwarning: " + warning;
   for (const ZoneRisk& risk : zone_risks(status)) notes += "\nwarning: " + printable(warning_about(risk));
   if (!digests_agree(status))
     notes += "\nPeers at the same applied entry have different digests; one of them is corrupt";

@@ -149,6 +149,7 @@ class Metrics:
     spread_shards: int
     links: tuple[LinkMetrics, ...]
     checkpoint_latency: LatencyHistogram
+    tolerated_failures: int | None
 
 
 def _read_histogram(record: Record, prefix: str) -> LatencyHistogram:

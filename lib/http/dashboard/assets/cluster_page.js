@@ -124,6 +124,7 @@ function clusterView(cluster) {
     facts([
       ["Status", peers.length === 0 ? "Single node" : cluster.has_quorum ? "Has quorum" : "No quorum"],
       ["Reachable peers", peers.length > 0 && `${reachable} of ${peers.length}`],
+      ["Tolerated failures", peers.length > 0 && `${cluster.tolerated_failures}`],
       ["Term", peers.length > 0 && count(cluster.term)],
       ["Spread shards", count(shards.length)],
       ["Data on this server", peers.length === 0 && size(cluster.disk_bytes)],

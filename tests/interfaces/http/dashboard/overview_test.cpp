@@ -181,8 +181,11 @@ TEST_CASE("dashboard banner: it names peers, shards and the disk, severe problem
   ClusterStatus cluster{.peers = {{.id = 1, .reachable = true}, {.id = 2, .address = "b", .reachable = true}},
                         .shards = {{.id = 4, .leader = 1, .replicas = {{.peer = 1}, {.peer = 2}}}}};
   DiskMetrics disk{.used_bytes = 90 * mib, .free_bytes = 1'000 * mib, .send_room_bytes = 10 * mib};
+  CHECK(problems_of(cluster, disk, ready, true).at(0).text.starts_with("the cluster survives no loss"));
+  cluster.tolerated_failures = 1;
   CHECK(problems_of(cluster, disk, ready, true).empty());
 
+  cluster.tolerated_failures = 0;
   cluster.peers[0].is_disk_slow = true;
   cluster.peers[1].reachable = false;
   cluster.shards[0].leader = 0;
