@@ -223,7 +223,8 @@ int peerq_connect(const char* addresses, const peerq_options* options, peerq_ser
 int peerq_create_key(const char* path, peerq_error** error);
 /** Writes the private file for the option `credentials_file` of a new cluster, and beside it the public file
  * for the clients' `tls_authority`: cluster.public.pem for cluster.pem. It never overwrites a file. `hosts`
- * are the peers' names, addresses or wildcards, separated by commas. Option: valid_for. */
+ * are the names, addresses or wildcards that clients dial beside the peers' own, separated by commas, or
+ * NULL. Option: valid_for. */
 int peerq_create_cluster_credentials(const char* path, const char* hosts, const peerq_options* options,
                                      peerq_error** error);
 /** Replaces only the certificate in that file, atomically. `added_hosts` may be NULL. Option: valid_for. */
@@ -677,8 +678,9 @@ int peerq_publish_start(peerq_topic* topic, const void* const* bodies, const siz
 /** This call and the next describe the peer, the directory's host or the connected server. Fields: alive,
  * ready, reason and without_quorum_ms (optional). */
 int peerq_readiness(peerq_service* service, peerq_record** readiness, peerq_error** error);
-/** Options: max_queues and max_users. Fields: queues_omitted, users_omitted, failed_sends, spread_shards, and
- * the following, whose names begin with a prefix and a dot, as in "totals.ready":
+/** Options: max_queues and max_users. Fields: queues_omitted, users_omitted, failed_sends, spread_shards,
+ * tolerated_failures (optional), and the following, whose names begin with a prefix and a dot, as in
+ * "totals.ready":
  * - totals: queues, ready, delayed, in_flight, parked, bytes and oldest_age_ms
  * - usage: requests, bytes_in and bytes_out
  * - disk: used_bytes, free_bytes (optional), limit_bytes, send_room_bytes, is_slow, is_low and refusals

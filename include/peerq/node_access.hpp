@@ -89,6 +89,8 @@ class PEERQ_API NodeAccess {
   /// As `metrics`, but as if the peer had only the queues on which the user has the `monitor` or `look`
   /// right, and no other users. That also holds for the totals. An administrator sees everything.
   Result<Metrics> metrics_for(const UserIdentity& user, const MetricsOptions& options = {}) const;
+  /// The node's `ClusterOptions::address`. Empty for a single node, and for one that is closed.
+  std::string peer_address() const;
   /// When the first certificate expires that the node or one of its servers shows at a `tls://` or `https://`
   /// address, including those of its chain. `WallTime::never()` if there is none. The value is updated every
   /// 5 s, and the daily warning of an expiry is based on it.

@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "node/placement/balancer.hpp"
@@ -21,8 +22,13 @@ class PeerConnections {
  public:
   PeerConnections(std::shared_ptr<const remote::KnownPeers> known_peers,
                   std::shared_ptr<remote::PeerLinks> peer_links,
-                  std::vector<std::shared_ptr<port::Transport>> transports) noexcept
-      : known(std::move(known_peers)), links(std::move(peer_links)), transports_(std::move(transports)) {}
+                  std::vector<std::shared_ptr<port::Transport>> transports, std::string own_address) noexcept
+      : known(std::move(known_peers)),
+        links(std::move(peer_links)),
+        transports_(std::move(transports)),
+        own_address_(std::move(own_address)) {}
+
+  const std::string& own_address() const noexcept { return own_address_; }
 
   /// The server is then closed with the peer.
   void attach(std::shared_ptr<remote::Server> server);
@@ -40,6 +46,7 @@ class PeerConnections {
   std::vector<std::shared_ptr<port::Transport>> transports_;
   mutable std::mutex mutex_;
   std::shared_ptr<remote::Server> server_;
+  const std::string own_address_;
 };
 
 /// What starts, moves and stops the replicas of spread shards.
@@ -67,6 +74,8 @@ class NodeService final : public node::Service,
 
   node::LocalNode& local_node() const noexcept { return node_; }
   routing::Router& router() const noexcept { return *router_; }
+  /// Empty on a single node.
+  std::string peer_address() const { return connections_ != nullptr ? connections_->own_address() : ""; }
   /// An executor whose callback lane runs none of the application's handlers, if the node has one.
   const std::shared_ptr<port::Executor>& background_executor() const noexcept {
     return shards_ ? shards_->executor : environment().executor;

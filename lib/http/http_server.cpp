@@ -173,7 +173,7 @@ class Module {
     auto server = WebServer::start(addresses, options_, front_, log_, {}, refusals_);
     if (!server) return std::move(server).error();
     server_ = std::move(*server);
-    watch_certificate();
+    attach_certificate();
     return {};
   }
 
@@ -193,7 +193,7 @@ class Module {
         Context{NodeAccess(node), options_, workers_, password_workers_, response_workers_, refusals_});
     router_ = std::make_unique<Router>(*context_);
     front_.pass_to(*router_);
-    watch_certificate();
+    attach_certificate();
     return {};
   }
 
@@ -217,8 +217,9 @@ class Module {
 
  private:
   /// It needs both the listeners and the node, which come in either order.
-  void watch_certificate() {
+  void attach_certificate() {
     if (!server_ || !context_) return;
+    server_->cover_own_address(context_->node.peer_address());
     if (auto certificate = server_->certificate())
       certificate_watch_ = context_->node.watch_certificate(std::move(certificate));
   }

@@ -70,12 +70,14 @@ Result<std::string> read_certificate_host(const std::string& text) {
 }  // namespace
 
 Result<std::vector<std::string>> read_certificate_hosts(const std::vector<std::string>& texts) {
+  constexpr std::string_view separators = ", \r\n";
   std::vector<std::string> hosts;
   for (const std::string& text : texts) {
     const std::string list = peerq::detail::input::folded(text);
-    if (list.empty()) return Error(errc::invalid_argument, "a host is empty");
+    if (list.find_first_not_of(separators) == list.npos)
+      return Error(errc::invalid_argument, "a host is empty");
     for (std::string_view rest = list; !rest.empty();) {
-      const std::string item(rest.substr(0, rest.find_first_of(", \r\n")));
+      const std::string item(rest.substr(0, rest.find_first_of(separators)));
       rest.remove_prefix(std::min(item.size() + 1, rest.size()));
       if (item.empty()) continue;
       auto host = read_certificate_host(item);
@@ -87,9 +89,6 @@ Result<std::vector<std::string>> read_certificate_hosts(const std::vector<std::s
                                limits::certificate_hosts_max));
     }
   }
-  if (hosts.empty())
-    return Error(errc::invalid_argument,
-                 "the certificate needs the hosts of the peers' addresses, but none is given");
   return hosts;
 }
 

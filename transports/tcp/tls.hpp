@@ -21,6 +21,9 @@ class Tls {
   /// Sets where reloads of the files are logged; null changes nothing. The observer is not kept alive.
   void log_to(const std::shared_ptr<Observer>& observer);
 
+  /// See `os::TlsContext`.
+  void cover_host(const std::string& host) { context_.cover_host(host); }
+
   /// Checks that the options suffice for a listener.
   /// **Errors** invalid_argument: a file cannot be used; config_insecure.
   Result<void> check_for_listening();

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "address.hpp"
+#include "certificate_hosts.hpp"
 #include "connector.hpp"
 #include "link.hpp"
 #include "listener.hpp"
@@ -235,6 +236,16 @@ class TcpTransport final : public port::Transport {
                          }
                          done(std::move(records));
                        });
+  }
+
+  Result<void> cover_own_address(const std::string& address) override {
+    const auto parsed = parse_address(address);
+    if (!parsed) return parsed.error();
+    if (!parsed->is_tls) return {};
+    const auto hosts = read_certificate_hosts({parsed->host});
+    if (!hosts) return hosts.error();
+    tls_->cover_host(hosts->front());
+    return {};
   }
 
  private:

@@ -284,6 +284,11 @@ class Transport {
                                OnRecordsFound done) {
     done({});
   }
+
+  /// Says that this process is the peer at `address`. If the transport presents the certificate of a
+  /// cluster's credentials file, that covers the address's host from now on (S117). Optional, and may be
+  /// repeated. **Errors** invalid_argument: no certificate can name this host.
+  virtual Result<void> cover_own_address(const std::string& /*address*/) { return {}; }
 };
 
 }  // namespace peerq::port

@@ -20,7 +20,7 @@ struct CertificateOptions {
 };
 
 struct CredentialsSummary {
-  /// All names, wildcards and IP addresses that the certificate covers.
+  /// All names, wildcards and IP addresses in the file's certificate.
   std::vector<std::string> hosts = {};
   /// When the certificate expires.
   std::chrono::system_clock::time_point expires_at = {};
@@ -34,12 +34,13 @@ struct CredentialsSummary {
 /// `cluster.public.pem` for `cluster.pem`. It is a copy of the second certificate in the private file.
 /// Neither file is ever overwritten, and the authority cannot be renewed.
 ///
-/// Each of up to 256 hosts is a name, an IP address, a wildcard for one label such as `*.queue.example`, or
-/// a peer's whole address. One text may list several, with commas.
+/// Each peer adds the host of its own address by itself, so `hosts` needs only the others that clients dial,
+/// such as a load balancer. Each of up to 256 hosts is a name, an IP address, a wildcard for one label such
+/// as `*.queue.example`, or a whole address. One text may list several, with commas.
 /// **Errors** invalid_argument: a host is malformed, or a file exists or cannot be written; not_supported:
 /// the build has no TLS. **Durable** on return. **Thread** any; it blocks on disk I/O.
 PEERQ_API Result<CredentialsSummary> create_cluster_credentials(const std::string& path,
-                                                                const std::vector<std::string>& hosts,
+                                                                const std::vector<std::string>& hosts = {},
                                                                 const CertificateOptions& options = {});
 
 /// Replaces the certificate in the file, even an expired one, by a new one for the same hosts and

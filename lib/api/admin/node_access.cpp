@@ -10,6 +10,7 @@
 
 #include "adapters/security/credentials.hpp"
 #include "api/acting_user.hpp"
+#include "api/node_service.hpp"
 #include "api/node_state.hpp"
 #include "call/tasks.hpp"
 #include "os/cancellation.hpp"
@@ -69,6 +70,12 @@ class WatchedListener : public std::enable_shared_from_this<WatchedListener> {
 };
 
 }  // namespace
+
+std::string NodeAccess::peer_address() const {
+  if (state_->is_stranded() || state_->ended()) return {};
+  const auto* const service = dynamic_cast<const detail::NodeService*>(&state_->service()->unguarded());
+  return service != nullptr ? service->peer_address() : std::string();
+}
 
 std::shared_ptr<void> NodeAccess::watch_certificate(std::unique_ptr<port::Listener> listener) const {
   auto watched = std::make_shared<WatchedListener>(state_, std::move(listener));

@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -104,21 +103,23 @@ Error detail::apply_credentials_file(ClusterOptions& options) {
   return {};
 }
 
-Error detail::check_credentials_certificate(const ClusterOptions& options, port::Transport& transport) {
+Error detail::certify_own_address(const ClusterOptions& options, port::Transport& transport) {
+  const auto covered = transport.cover_own_address(options.address);
   const auto identity = transport.own_identity(options.address);
-  if (!identity) return identity.error();
+  if (!identity) return engine::about_option("credentials_file", identity.error());
   if (!has_credentials_certificate(*identity)) {
-    return {errc::invalid_argument,
-            "the given transports do not use this file; create them with the TLS options "
-            "that credentials_tls returns"};
+    return engine::about_option(
+        "credentials_file", {errc::invalid_argument,
+                             "the given transports do not use this file; create them with the TLS options "
+                             "that credentials_tls returns"});
   }
   if (remote::check_certified_host(*identity, options.address, remote::PeerCertificates::shared) == errc::ok)
     return {};
-  return credentials_error(
-      options.credentials_file,
-      fmt::format("does not cover this peer's address {}, only {}; correct the address, or add its host with "
-                  "`peerq cluster credentials --renew {} HOST`",
-                  options.address, fmt::join(identity->certificate_hosts, ", "), options.credentials_file));
+  if (!covered) return engine::about_option("address", covered.error());
+  return {errc::invalid_argument,
+          fmt::format("cluster: the given transport has not added {} to its certificate; let it pass "
+                      "cover_own_address on to the transport that it wraps",
+                      options.address)};
 }
 
 bool detail::has_credentials_certificate(const port::PeerIdentity& identity) {

@@ -87,6 +87,10 @@ class LocalTransport final : public port::Transport {
     remote::transport_for(transports_, to)->look_up_records(to, owner, std::move(done));
   }
 
+  Result<void> cover_own_address(const std::string& address) override {
+    return remote::transport_for(transports_, address)->cover_own_address(address);
+  }
+
  private:
   const std::string& dial_address(const std::string& address) const {
     const auto local = local_addresses_.find(address);
@@ -268,8 +272,7 @@ Error PeerOpening::set_up() {
   if (Error error = check(); error != errc::ok) return error;
   if (!options.credentials_file.empty()) {
     const auto transport = remote::transport_for(setup_.transports, options.address);
-    if (Error error = check_credentials_certificate(options, *transport); error != errc::ok)
-      return engine::about_option("credentials_file", error);
+    if (Error error = certify_own_address(options, *transport); error != errc::ok) return error;
   }
   if (!options.local_addresses.empty()) {
     setup_.transports = {
@@ -466,7 +469,7 @@ Result<void> PeerOpening::join(NodeDependencies& parts, const std::string& direc
   parts.lists_itself = setup_.is_listed();
   parts.forwarding = forwarding(parts);
   parts.connections = joined.connections =
-      std::make_shared<PeerConnections>(joined.known, links, setup_.transports);
+      std::make_shared<PeerConnections>(joined.known, links, setup_.transports, setup_.options.address);
   return {};
 }
 

@@ -14,6 +14,7 @@
 #include "os/cancellation.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/node_access.hpp"
 #include "remote/server/server.hpp"
 #include "remote/transport_for.hpp"
 
@@ -110,6 +111,11 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
                            .cluster = identity->cluster,
                            .peer = identity->peer,
                            .is_lone = is_lone});
+  // A host that no certificate can name is no reason to refuse clients that dial another one.
+  if (const std::string own = NodeAccess(node).peer_address(); own.starts_with("tls://")) {
+    if (const auto transport = remote::transport_for(options.transports, own))
+      (void)transport->cover_own_address(own);
+  }
   auto started = std::make_shared<detail::ServerState>(state, std::move(server), options.transports);
   for (const std::string& address : addresses) {
     const std::string standard =

@@ -344,7 +344,7 @@ int peerq_create_cluster_credentials(const char* path, const char* hosts, const 
   return guarded(error, [&] {
     const std::string file(text_argument(path, "path"));
     std::vector<std::string> list;
-    append_list(text_argument(hosts, "hosts"), list);
+    if (hosts != nullptr) append_list(hosts, list);
     create_cluster_credentials(file, list, read_certificate_options(options)).value();
   });
 }

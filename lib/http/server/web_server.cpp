@@ -11,6 +11,7 @@
 #include "os/net/tls_validity.hpp"
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
+#include "os/url.hpp"
 
 namespace peerq::http {
 
@@ -122,6 +123,11 @@ class AsioWebServer final : public WebServer {
     for (std::thread& thread : std::exchange(threads_, {})) thread.join();
     listeners_.clear();
     loops_.clear();
+  }
+
+  void cover_own_address(const std::string& address) override {
+    if (!tls_ || !address.starts_with("tls://")) return;
+    if (const auto url = os::Url::parse(address)) tls_->cover_host(url->host);
   }
 
  private:

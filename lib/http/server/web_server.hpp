@@ -33,6 +33,8 @@ class WebServer {
   /// Triggers every `Request::stop`, and returns when all requests are answered and all connections closed.
   /// **Thread** one at a time, and not from the handler.
   virtual void close() = 0;
+  /// As `port::Transport::cover_own_address`, for the https:// addresses.
+  virtual void cover_own_address(const std::string& address) = 0;
 };
 
 }  // namespace peerq::http

@@ -64,6 +64,13 @@ inline AlternativeNames alternative_names_of(const X509* certificate) {
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
 }
 
+inline bool has_name(const AlternativeNames& names, GENERAL_NAME* name) {
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    if (GENERAL_NAME_cmp(name, sk_GENERAL_NAME_value(names.get(), i)) == 0) return true;
+  }
+  return false;
+}
+
 /// False for null.
 inline bool is_cluster_certificate(const X509* certificate) {
   if (certificate == nullptr) return false;
@@ -90,11 +97,8 @@ inline std::string_view obstacle_to_reload(const X509* current, const X509* next
   const AlternativeNames needed = alternative_names_of(current);
   const AlternativeNames offered = alternative_names_of(next);
   for (int i = 0; i < sk_GENERAL_NAME_num(needed.get()); ++i) {
-    GENERAL_NAME* const name = sk_GENERAL_NAME_value(needed.get(), i);
-    bool is_offered = false;
-    for (int k = 0; k < sk_GENERAL_NAME_num(offered.get()) && !is_offered; ++k)
-      is_offered = GENERAL_NAME_cmp(name, sk_GENERAL_NAME_value(offered.get(), k)) == 0;
-    if (!is_offered) return "lacks a host that it had before; renew it with that host, or restart to drop it";
+    if (!has_name(offered, sk_GENERAL_NAME_value(needed.get(), i)))
+      return "lacks a host that it had before; renew it with that host, or restart to drop it";
   }
   return {};
 }

@@ -1,12 +1,14 @@
 #pragma once
 // An OpenSSL context that is reloaded when its certificate, key or authority file changes. If the
-// certificate is that of a cluster's credentials file, the context also renews it before it expires.
+// certificate is that of a cluster's credentials file, the context also renews it before it expires, and can
+// add a peer's own host to it.
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdint>
@@ -15,6 +17,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "os/certificate_warning.hpp"
 #include "os/net/tls_cluster_certificate.hpp"
@@ -74,6 +77,15 @@ class TlsContext {
     observer_ = observer;
   }
 
+  /// From the next connection on, the certificate also names this host or IP address, provided that it comes
+  /// from a credentials file.
+  void cover_host(const std::string& host) {
+    const std::lock_guard lock(mutex_);
+    if (std::ranges::contains(own_hosts_, host)) return;
+    own_hosts_.push_back(host);
+    lacks_own_host_ = true;
+  }
+
   /// Returns the context for a new connection. While changed files are unusable, that is the previous one.
   /// **Errors** those of `Profile::load`, but never after a call has succeeded.
   Result<std::shared_ptr<SSL_CTX>> current() {
@@ -87,6 +99,7 @@ class TlsContext {
     } else if (versions != failed_versions_ || std::chrono::steady_clock::now() >= next_reload_) {
       reload(versions);
     }
+    if (renewal_ && lacks_own_host_) add_own_hosts();
     if (renewal_) renew_if_due();
     return context_;
   }
@@ -117,6 +130,8 @@ class TlsContext {
     auto renewal = read_renewal(SSL_CTX_get0_certificate(loaded->get()));
     if (!renewal) return std::move(renewal).error();
     if (*renewal) {
+      *loaded = with_own_hosts(std::move(*loaded), **renewal);
+      if (!*loaded) return Error(errc::limit_exceeded, "cannot sign a certificate for this peer's address");
       if (auto next = renewed(loaded->get(), **renewal)) *loaded = std::move(next);
     }
     if (context_) {
@@ -126,6 +141,7 @@ class TlsContext {
     }
     context_ = std::move(*loaded);
     renewal_ = std::move(*renewal);
+    lacks_own_host_ = false;
     versions_ = versions;
     reload_error_.clear();
     return {};
@@ -153,17 +169,42 @@ class TlsContext {
     return std::move(renewal).error();
   }
 
-  /// Returns a copy of `context` with a new certificate, or null if none is due or can be made. The context
-  /// itself must not change, because other threads create connections from it.
+  /// Returns a context whose certificate also names `own_hosts_`, or null if none can be made.
+  std::shared_ptr<SSL_CTX> with_own_hosts(std::shared_ptr<SSL_CTX> context,
+                                          CertificateRenewal& renewal) const {
+    if (own_hosts_.empty()) return context;
+    for (const std::string& host : own_hosts_) {
+      if (!renewal.add_host(host)) return nullptr;
+    }
+    return with_certificate(context.get(), renewal.original());
+  }
+
+  /// After a failure, the next connection tries again.
+  void add_own_hosts() {
+    const OpenSslUse openssl;
+    if (!openssl) return;
+    auto next = with_own_hosts(context_, *renewal_);
+    if (!next) return;
+    context_ = std::move(next);
+    lacks_own_host_ = false;
+  }
+
+  /// Returns a copy of `context` with a new certificate, or null if none is due or can be made.
   std::shared_ptr<SSL_CTX> renewed(SSL_CTX* context, const CertificateRenewal& renewal) const {
     const CertificatePointer certificate =
         renewal.successor_of(SSL_CTX_get0_certificate(context), wall_now());
     if (!certificate) return nullptr;
+    return with_certificate(context, certificate.get());
+  }
+
+  /// Returns a copy of `context`, or null on failure. The context itself must not change, because other
+  /// threads create connections from it.
+  std::shared_ptr<SSL_CTX> with_certificate(SSL_CTX* context, X509* certificate) const {
     std::shared_ptr<SSL_CTX> copy = profile_.create();
     STACK_OF(X509)* chain = nullptr;
     SSL_CTX_get0_chain_certs(context, &chain);
     EVP_PKEY* const key = SSL_CTX_get0_privatekey(context);
-    if (!copy || SSL_CTX_use_cert_and_key(copy.get(), certificate.get(), key, chain, 1) != 1) {
+    if (!copy || SSL_CTX_use_cert_and_key(copy.get(), certificate, key, chain, 1) != 1) {
       ERR_clear_error();
       return nullptr;
     }
@@ -222,6 +263,9 @@ class TlsContext {
   /// The versions that the last failed reload read, and when to try the same ones again.
   Versions failed_versions_;
   std::chrono::steady_clock::time_point next_reload_{};
+  /// The arguments of `cover_host`, and whether one has come since `context_` was made.
+  std::vector<std::string> own_hosts_;
+  bool lacks_own_host_ = false;
 };
 
 }  // namespace peerq::os

@@ -283,8 +283,8 @@ TEST_CASE("credentials file: a wrong file or option is named before the data dir
   refused("another kind of file");
   options.credentials_file = read_file(site.file);
   refused("not its contents");
-  options.address = "tls://127.0.0.2:7400";
-  refused("does not cover this peer's address tls://127.0.0.2:7400, only localhost, 127.0.0.1");
+  options.address = "tls://0.0.0.0:7400";
+  refused("is only for listening");
   options.peers[1] = "tcp://127.0.0.1:7400";
   refused("must be tls://");
   options.key_file = Site::key_file_of(site.file);
@@ -442,6 +442,23 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
   mount(read_file(site.file));
   CHECK(presented(*transport).value() == fourth);
   CHECK(listener->certificate_validity().value().until.ms / 1'000 > std::time(nullptr));
+}
+
+TEST_CASE("credentials file: S117 a peer's own host survives renewals and reloads, and is not written") {
+  const Site site;
+  redate(site.file, &Parts::certificate, 2 * day, hour);
+  const std::string text = read_file(site.file);
+  const auto transport = make_tcp_transport({.tls = credentials_tls(site.file)});
+  if (GENERATE(false, true)) REQUIRE(presented(*transport));
+  for (const char* address : {"tls://[FD00:0::1]:1", "tls://127.0.0.1:1", "tls://a.queue.example:1"})
+    REQUIRE(transport->cover_own_address(address));
+  CHECK(presented(*transport).value() == Hosts{"localhost", "127.0.0.1", "fd00::1", "a.queue.example"});
+  CHECK(transport->check_own_certificate("tls://[fd00::1]:1", port::CertificateRole::server));
+  CHECK(read_file(site.file) == text);
+
+  REQUIRE(renew_cluster_credentials(site.file, {"*.queue.example"}));
+  CHECK(presented(*transport).value() ==
+        Hosts{"localhost", "127.0.0.1", "*.queue.example", "fd00::1", "a.queue.example"});
 }
 
 TEST_CASE("credentials file: S117 its certificate is served until the warning period, and then a new one") {

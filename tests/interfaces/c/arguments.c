@@ -276,7 +276,7 @@ static void check_null_values(void) {
   INVALID("", peerq_connect(" , ", NULL, &other, E));
   INVALID("'path' is null", peerq_create_key(NULL, E));
   INVALID("'path' is null", peerq_create_cluster_credentials(NULL, "a.example", NULL, E));
-  INVALID("'hosts' is null", peerq_create_cluster_credentials("cluster.pem", NULL, NULL, E));
+  INVALID("cannot be created", peerq_create_cluster_credentials("missing/cluster.pem", NULL, NULL, E));
   INVALID("'path' is null", peerq_renew_cluster_credentials(NULL, NULL, NULL, E));
   INVALID("does not exist", peerq_renew_cluster_credentials("cluster.pem", NULL, NULL, E));
   INVALID("'name' is null", peerq_declare_queue(service, NULL, NULL, &opened, E));

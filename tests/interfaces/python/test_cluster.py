@@ -93,20 +93,19 @@ class Peers(Case):
     def test_a_credentials_file_is_all_that_encrypted_peers_and_their_owner_need(self):
         file = self.directory / "cluster.pem"
         addresses = free_addresses(3, "tls")
-        peerq.create_cluster_credentials(file, "a.example", valid_for=timedelta(days=30))
+        peerq.create_cluster_credentials(file, valid_for=timedelta(days=30))
         self.assertRaisesRegex(peerq.InvalidArgument, "exists", peerq.create_cluster_credentials, file, "a")
 
         def start(index):
             return peerq.open_peer(self.directory / str(index), address=addresses[index], peers=addresses,
                                    auto_join=True, credentials_file=file, call_timeout=PATIENCE)
 
-        self.assertRaisesRegex(peerq.InvalidArgument, "does not cover", start, 0)
-        peerq.renew_cluster_credentials(file, addresses)
         with ThreadPoolExecutor(3) as pool:
             first, second, third = pool.map(start, range(3))
         with first, second, third:
             first.queue("jobs").send("one")
-            peerq.renew_cluster_credentials(file)
+            peerq.renew_cluster_credentials(file, ["a.example", "b.example"])
+            self.assertIn(first.metrics().tolerated_failures, (0, 1))
             with peerq.connect(addresses, credentials_file=file, connect_timeout=PATIENCE) as owner:
                 self.assertEqual(owner.queue("jobs").receive(wait=PATIENCE).text, "one")
             with self.assertRaises(peerq.AuthRequired):

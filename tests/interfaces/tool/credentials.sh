@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests peerq cluster credentials and --credentials-file, on a network that has only a loopback device.
 # Usage: credentials.sh PEERQ STEP
-# steps: files refusals cluster conversion single_server_expiry single_server_renewal
+# steps: files refusals cluster own_addresses conversion single_server_expiry single_server_renewal
 if [ -z "${PEERQ_OWN_NETWORK:-}" ]; then
   export PEERQ_OWN_NETWORK=1
   if unshare --net true 2>/dev/null; then exec unshare --net "$0" "$@"; fi
@@ -24,7 +24,7 @@ files() {
   done
   expect 0 OK openssl verify -attime $(($(date +%s) - 23 * 3600)) -CAfile cluster.public.pem cluster.pem
   expect 2 'exists already.*--renew' "$tool" cluster credentials cluster.pem a.example
-  expect 2 'needs the hosts' "$tool" cluster credentials new.pem
+  expect 2 'a host is empty' "$tool" cluster credentials new.pem ''
   expect 2 'new.pem does not exist' "$tool" cluster credentials --renew new.pem
   expect 2 '--valid-for is' "$tool" cluster credentials new.pem a --valid-for 4000d
   expect 0 '"hosts":\["a","::1"\],"expires_at":"2.*"public_file":"new.public.pem"' \
@@ -101,6 +101,29 @@ cluster() {
   start_with b --credentials-file foreign.pem --address 127.0.0.2:7402
   soon 0 'belongs to another cluster' cat b.log
   soon 0 'or its key or certificate does not match' cat b.log
+}
+
+# The file names no host, and the instances know only their IP addresses (S117).
+own_addresses() {
+  expect 0 "for each peer's own address" "$tool" cluster credentials bare.pem
+  peers=127.0.0.1:7401,127.0.0.2:7402,$third
+  export PEERQ_CREDENTIALS_FILE=bare.pem
+  start_with a --address 127.0.0.1:7401 --listen 0.0.0.0:7401 --listen 127.0.0.1:7411
+  start_with b --address 127.0.0.2:7402
+  start_with c --address "$third"
+  start_with lost --address 127.0.0.5:7405 --listen 127.0.0.6:7405
+  soon 0 orders "$tool" --server "$peers" queue create orders
+  "$tool" --server "$peers" send orders 1 2 3 4 5 >/dev/null
+  start_with d --address 127.0.0.4:7404
+  soon 0 '^1 2 3 4 5$' sh -c "'$tool' --server 127.0.0.4:7404 receive orders --count 5 --wait 5s | xargs"
+  soon 0 'warning .*cannot reach itself at tls://127.0.0.5:7405' cat lost.log
+  # A further listener has the same certificate, so only the login fails.
+  soon 4 'only at the own address of a peer' "$tool" --server 127.0.0.1:7411 queue list
+
+  expect 4 'does not cover this host' "$tool" --server localhost:7401 queue list
+  expect 4 'does not cover this host' "$tool" --server 127.0.0.9:7401 queue list
+  "$tool" cluster credentials --renew bare.pem localhost >/dev/null
+  for host in localhost 127.0.0.1; do soon 0 orders "$tool" --server $host:7401 queue list; done
 }
 
 # A single node becomes the first peer, and keeps its messages.

@@ -461,9 +461,11 @@ void write_credentials(const Common& common, const CredentialsRequest& wanted) {
   const std::string until = text_of(done.expires_at);
   Json result{{"file", wanted.file}, {"hosts", done.hosts}, {"expires_at", until}};
   if (!wanted.renews) result["public_file"] = done.public_file;
+  std::vector<std::string> covered = done.hosts;
+  covered.emplace_back("each peer's own address");
   say(common,
       fmt::format("{} {} for {}, valid until {}", wanted.renews ? "renewed" : "created", wanted.file,
-                  fmt::join(done.hosts, ", "), until),
+                  fmt::join(covered, ", "), until),
       result);
   if (wanted.renews) return say(common, "copy it to every peer; they need no restart, and clients no change");
   say(common, "peers and this tool renew the certificate by themselves, in memory");
@@ -480,16 +482,19 @@ void add_credentials(CLI::App& cluster, const Common& common) {
   command->add_option("file", wanted->file, "The private file, such as cluster.pem")
       ->required()
       ->type_name("FILE");
-  command->add_option("host", wanted->hosts, "The peers' host names or IP addresses, or a wildcard in quotes")
+  command
+      ->add_option("host", wanted->hosts,
+                   "Names, IP addresses or a wildcard in quotes that clients dial, such as a load balancer. "
+                   "Each peer adds its own address by itself")
       ->default_str("");
   command->add_flag(
       "--renew", wanted->renews,
       "Replace only the certificate in an existing file. It keeps its hosts, and gains the given ones");
   add_time(*command, "--valid-for", wanted->valid_for,
            "The lifetime of the certificate, and of each renewed one");
-  examples(command, {"peerq cluster credentials cluster.pem a.example b.example 10.0.0.3",
-                     "peerq cluster credentials cluster.pem '*.queue.example'",
-                     "peerq cluster credentials --renew cluster.pem d.example"});
+  examples(command, {"peerq cluster credentials cluster.pem",
+                     "peerq cluster credentials cluster.pem queue.example 10.0.0.3",
+                     "peerq cluster credentials --renew cluster.pem '*.queue.example'"});
   command->callback([wanted, &common] { write_credentials(common, *wanted); });
 }
 
@@ -591,6 +596,7 @@ Another peer's disk is unknown while that peer or the leader is unreachable.
 
 With --json, each peer is one line, which keeps the last report of an unreachable peer. It adds:
   reachable, problem, warnings, cut_off_from, has_leader, has_quorum, zone_warning, shard_options
+  tolerated_failures      How many more voters can fail before the cluster stops
   disk                    Null, or used_bytes, free_bytes and limit_bytes
   replica_counts          For main and each spread shard: working, unknown and wanted. A replica is
                           working if it is complete and reachable, and has no problem such as a full disk

@@ -79,6 +79,10 @@ class GatedTransport final : public port::Transport {
     return inner_->dial(address, options, std::move(handler));
   }
 
+  Result<void> cover_own_address(const std::string& address) override {
+    return inner_->cover_own_address(address);
+  }
+
  private:
   const std::shared_ptr<port::Transport> inner_;
   const std::shared_ptr<ClientGate> gate_;

@@ -395,12 +395,12 @@ def _write_credentials(function: Callable[..., int], path: Path, hosts: str | It
            b",".join(c_text(host, "the host") for host in each), make_options({"valid_for": valid_for}))
 
 
-def create_cluster_credentials(path: Path, hosts: str | Iterable[str], *,
+def create_cluster_credentials(path: Path, hosts: str | Iterable[str] = (), *,
                                valid_for: Duration | None = None) -> None:
     """Writes the private file for the option credentials_file of a new cluster. It never overwrites a file.
 
-    `hosts` are the peers' names, addresses or wildcards. The public file for the clients' tls_authority is
-    written beside it: cluster.public.pem for cluster.pem.
+    `hosts` are the names, addresses or wildcards that clients dial beside the peers' own. The public file
+    for the clients' tls_authority is written beside it: cluster.public.pem for cluster.pem.
     """
     _write_credentials(library.peerq_create_cluster_credentials, path, hosts, valid_for)
 
