@@ -103,11 +103,9 @@ struct ClusterOptions {
   /// have empty directories.
   bool auto_join = false;
   /// Called from within `Node::open`, at least every few seconds, while it waits to form or join a cluster.
-  /// The argument is what health probes should answer meanwhile. It is `ready` only with `auto_join`, while
-  /// there is no sign of a cluster and an initial member has yet to start, so that instances can be started
-  /// in order. If the connections to that member time out, it becomes `ready` only after about 20 s, and
-  /// later still if its host accepts them. `peerq serve` tells systemd that it has started as soon as the
-  /// argument is `ready`.
+  /// The argument is what health probes should answer meanwhile: alive, and never `ready`, because a rolling
+  /// update would then stop the next member before this one has its data. So start all initial members at
+  /// once. A supervisor that must start them in order can wait for the event `awaiting_peers` instead.
   std::function<void(const Readiness&)> on_waiting = {};
   /// File with another cluster key that this peer accepts from the others, for a rotation without downtime.
   /// This peer still identifies itself with `key_file`, which must be set. Restart the peers in turn three
@@ -119,6 +117,8 @@ struct ClusterOptions {
   /// `tls://` addresses. A renewed file is used without a restart (S117).
   /// - Without `listen`, the peer listens on the port of `address`: on all interfaces, unless the host is
   ///   `localhost` or an IP address of this machine.
+  /// - The peer adds the host of `address` to the certificate, in memory, also for its `Server` and
+  ///   `HttpServer`. The file needs only the other hosts that clients dial, such as a load balancer.
   /// - Clients trust the public file and log in as users. The private file logs in as the owner.
   /// - `tls.authority_file` may name further authorities, such as that of the clients' certificates.
   /// - With the file of another cluster, a new peer logs that and keeps trying until `forming_timeout`. A

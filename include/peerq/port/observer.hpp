@@ -31,6 +31,7 @@ enum class NodeEvent : std::uint8_t {
   following,       ///< In a cluster: another peer is the active leader, or there is none.
   state_received,  ///< In a cluster: the shard installed a snapshot from another peer.
   shard_rebuilt,   ///< In a cluster: a shard stopped by corruption was rebuilt from a snapshot.
+  awaiting_peers,  ///< With `auto_join`: this peer sees no cluster, and an initial member has yet to start.
 };
 
 /// Returns the enumerator's name.
@@ -65,6 +66,7 @@ constexpr std::string_view name_of(NodeEvent event) noexcept {
     case NodeEvent::following: return "following";
     case NodeEvent::state_received: return "state_received";
     case NodeEvent::shard_rebuilt: return "shard_rebuilt";
+    case NodeEvent::awaiting_peers: return "awaiting_peers";
   }
   return "unknown";
 }

@@ -9,6 +9,7 @@
 #include "adapters/security/body_digest.hpp"
 #include "adapters/wire/codec.hpp"
 #include "api/deadline.hpp"
+#include "api/open/peer_checks.hpp"
 #include "api/waiting.hpp"
 #include "remote/client/client.hpp"
 #include "remote/peer/joining.hpp"
@@ -43,6 +44,7 @@ const char* reason_to_wait(remote::Awaited awaited) {
   switch (awaited) {
     case remote::Awaited::initial_members:
     case remote::Awaited::formation: break;
+    case remote::Awaited::own_address: return "this peer cannot reach itself at its own address";
     case remote::Awaited::admission: return "this peer is waiting to join the cluster";
     case remote::Awaited::quorum:
       return "this peer is waiting to join the cluster, which has no quorum; if this peer was a member, put "
@@ -54,30 +56,73 @@ const char* reason_to_wait(remote::Awaited awaited) {
   return "this peer is waiting for the cluster to form";
 }
 
-Readiness readiness_while(remote::Awaited awaited, bool auto_join) {
-  if (awaited == remote::Awaited::initial_members && auto_join) return {.alive = true, .ready = true};
-  return {.alive = true, .reason = reason_to_wait(awaited)};
-}
+/// Tells the log, the observer and the health probes what a peer without a cluster is waiting for.
+class DiscoveryReporter {
+ public:
+  DiscoveryReporter(const PeerSetup& setup, const NodeDependencies& parts)
+      : setup_(setup), parts_(parts), reports_(parts.clock->steady() + first_report_delay) {}
+
+  void operator()(remote::Awaited awaited, const std::string& responses) {
+    const ClusterOptions& options = setup_.options;
+    if (!responses.empty() && reports_.take_turn(parts_.clock->steady())) report(awaited, responses);
+    if (awaited == remote::Awaited::shard_majority && !std::exchange(has_warned_of_shard_, true))
+      parts_.observer->log(LogLevel::warning, "cannot join the cluster yet: " + responses);
+    if (is_first_start(awaited) && !std::exchange(has_raised_event_, true))
+      parts_.observer->event(NodeEvent::awaiting_peers, {}, 1);
+    // Never ready (R47): a peer that cannot reach its cluster looks just like one at the first start.
+    if (options.on_waiting) options.on_waiting({.alive = true, .reason = reason_to_wait(awaited)});
+  }
+
+ private:
+  /// Peers that are started together find each other in this time.
+  static constexpr auto first_report_delay = std::chrono::seconds(2);
+
+  bool is_first_start(remote::Awaited awaited) const {
+    return awaited == remote::Awaited::initial_members && setup_.options.auto_join;
+  }
+
+  /// A wait that outlasts the first report is a warning, because an embedded node logs nothing less.
+  void report(remote::Awaited awaited, const std::string& responses) {
+    ++report_count_;
+    if (awaited == remote::Awaited::own_address) return warn_of_own_address(responses);
+    std::string line = "still waiting for " + responses;
+    if (is_first_start(awaited)) {
+      line +=
+          "; this peer is not ready without its cluster, so start all initial members at once (a StatefulSet "
+          "needs podManagementPolicy: Parallel)";
+    }
+    parts_.observer->log(report_count_ == 1 ? LogLevel::info : LogLevel::warning, line);
+    // A joining peer has checked its address already.
+    const bool is_forming =
+        awaited == remote::Awaited::initial_members || awaited == remote::Awaited::formation;
+    if (is_forming && report_count_ == 2 && !is_own_address_open(setup_, parts_))
+      warn_of_own_address(setup_.options.address);
+  }
+
+  void warn_of_own_address(const std::string& place) const {
+    parts_.observer->log(
+        LogLevel::warning,
+        "this peer cannot reach itself at " + place +
+            "; check that its `address` leads to this machine, at the port that it listens on");
+  }
+
+  const PeerSetup& setup_;
+  const NodeDependencies& parts_;
+  WaitReports reports_;
+  std::uint64_t report_count_ = 0;
+  bool has_warned_of_shard_ = false;
+  bool has_raised_event_ = false;
+};
 
 remote::BootstrapConfig discovery_config(const PeerSetup& setup, const NodeDependencies& parts,
                                          std::shared_ptr<const remote::BootstrapPeer> self) {
-  // Peers that are started together find each other before the first report.
-  WaitReports reports(parts.clock->steady() + std::chrono::seconds(2));
-  auto on_waiting = [&options = setup.options, observer = parts.observer, clock = parts.clock, reports,
-                     has_warned = false](remote::Awaited awaited, const std::string& responses) mutable {
-    if (!responses.empty() && reports.take_turn(clock->steady()))
-      observer->log(LogLevel::info, "still waiting for " + responses);
-    if (awaited == remote::Awaited::shard_majority && !std::exchange(has_warned, true))
-      observer->log(LogLevel::warning, "cannot join the cluster yet: " + responses);
-    if (options.on_waiting) options.on_waiting(readiness_while(awaited, options.auto_join));
-  };
   return {.clock = parts.clock,
           .executor = parts.executor,
           .entropy = parts.entropy,
           .protocol = setup.protocol,
           .transports = setup.transports,
           .self = std::move(self),
-          .on_waiting = std::move(on_waiting),
+          .on_waiting = DiscoveryReporter(setup, parts),
           .stop = parts.stop};
 }
 

@@ -146,6 +146,13 @@ Result<void> check_new_peer(const PeerSetup& setup, const NodeDependencies& part
   return {};
 }
 
+bool is_own_address_open(const PeerSetup& setup, const NodeDependencies& parts) {
+  const std::string& address = setup.options.address;
+  const auto probe = std::make_shared<OpeningProbe>(parts.executor);
+  const auto connection = remote::transport_for(setup.transports, address)->dial(address, {}, probe);
+  return probe->await(parts) || parts.stop.stop_requested();
+}
+
 Result<void> check_restarted_peer(const PeerSetup& setup, Observer& observer) {
   if (auto usable = check_peer_can_listen(setup); !usable) return usable;
   const Error certificate = peer_certificate_fault(setup);

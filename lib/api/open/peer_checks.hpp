@@ -15,4 +15,8 @@ Result<void> check_new_peer(const PeerSetup& setup, const NodeDependencies& part
 /// **Errors** invalid_argument, config_insecure: it cannot listen.
 Result<void> check_restarted_peer(const PeerSetup& setup, Observer& observer);
 
+/// Whether a connection to this peer's address opens, which proves nothing about who answers. The caller must
+/// be listening. Blocks for up to 2 s, and returns true if a stop cuts that short.
+bool is_own_address_open(const PeerSetup& setup, const NodeDependencies& parts);
+
 }  // namespace peerq::detail

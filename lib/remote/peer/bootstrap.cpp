@@ -41,9 +41,8 @@ constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// `founder_call_interval` in founder_calls.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
 /// If the queries to another peer time out, that peer may be running but overloaded, or its machine may be
-/// switched off. After this time without progress, this peer assumes that the other has not started yet. This
-/// affects readiness: a peer with `auto_join` reports itself as ready if it is only waiting for other peers
-/// to start (`Awaited::initial_members`).
+/// switched off. After this time without progress, this peer assumes that the other has not started yet. A
+/// supervisor is then told that it may start the next one (`Awaited::initial_members`).
 constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 
 enum class QueryExtent : std::uint8_t {
@@ -439,6 +438,7 @@ class ClusterDiscovery {
   std::optional<Result<port::BootstrapStatus>> own_address_round() {
     auto results = query_all(*next_round(QueryExtent::status));
     if (results.front()) return std::move(results.front());
+    awaited_ = Awaited::own_address;
     missing_ = describe_failure(0, results.front().error(), "another server answers there");
     return std::nullopt;
   }

@@ -85,6 +85,7 @@ class BootstrapPeer {
 enum class Awaited : std::uint8_t {
   initial_members,  ///< Some initial members do not answer, and nothing suggests that a cluster exists.
   formation,        ///< The cluster has not formed yet, for a reason other than the one above.
+  own_address,      ///< The peer cannot reach itself at its address, so it does not ask to join yet.
   admission,        ///< The peer is asking to join a cluster.
   quorum,           ///< The peer is asking to join a cluster that has no quorum.
   shard_majority    ///< The peer would replace a member that a spread shard needs for its majority (R39).

@@ -200,10 +200,7 @@ def start_load(site: Site, *options: str) -> list[Load]:
 
 
 def play_kubernetes(site: Site) -> None:
-    for number in range(3):
-        site.start(number)
-        site.await_ready(number)
-    site.await_ready(0, 1, 2)
+    site.scale(3)
     loads = start_load(site)
 
     def check_step(name: str, count: int) -> dict[str, int]:

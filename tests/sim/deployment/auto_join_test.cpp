@@ -112,19 +112,25 @@ std::uint64_t seed_of_order(std::uint64_t order) {
 
 }  // namespace
 
-TEST_CASE("auto join: each initial member is ready before the next starts, and then only with a cluster") {
+TEST_CASE("auto join: R47 an initial member is not ready without its cluster, and logs what to do") {
   InstancesRig instances(1, 3);
   for (std::size_t i = 0; i < 2; ++i) {
     instances.start(i);
-    CHECK_FALSE(instances.is_ready(i));
-    REQUIRE(instances.run_until([&] { return instances.is_ready(i); }, 1s));
+    CHECK_FALSE(instances.run_until([&] { return instances.is_ready(i); }, 4s));
+    CHECK(instances.readiness(i).alive);
+    CHECK(instances.count_logged(i, "podManagementPolicy: Parallel") == 1);
   }
-  instances.run_for(5s);
   CHECK_FALSE(instances.identity(0));
-  instances.start(2);
-  REQUIRE(instances.run_until([&] { return instances.is_ready(2); }));
-  CHECK(instances.node(2) != nullptr);
   instances.settle(3);
+  CHECK(instances.count_logged(0, "cannot reach itself") == 0);
+}
+
+TEST_CASE("auto join: an initial member that cannot reach itself says so") {
+  InstancesRig instances(1, 3);
+  instances.options(0).listen = std::exchange(instances.options(0).address, "sim://1");
+  instances.start(0);
+  instances.run_for(10s);
+  CHECK(instances.count_logged(0, "cannot reach itself at sim://1") == 1);
 }
 
 TEST_CASE("auto join: new instances join as learners, and a wiped one replaces itself in the same role") {

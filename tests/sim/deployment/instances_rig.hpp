@@ -53,7 +53,6 @@ class InstancesRig : public SimInstances {
     return node(instance)->open_queue(name).value();
   }
   std::uint64_t id(std::size_t instance) const { return identity(instance).value().peer.value; }
-  /// An instance is also ready while it waits for the other founders.
   bool serves(std::size_t instance) const { return node(instance) != nullptr && is_ready(instance); }
   /// How many of the three instances from `first` on serve.
   std::size_t count_serving(std::size_t first = 0) const {

@@ -108,6 +108,8 @@ class ServerLog final : public Observer {
 
   void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
     detail::log_silent_event(*this, event);
+    // Otherwise `systemctl start` would block on the first peer, and the others might never be started.
+    if (event == NodeEvent::awaiting_peers) (void)notify_systemd("READY=1");
     if (event != NodeEvent::node_failed) return;
     node_failed_ = true;
     ::kill(::getpid(), SIGTERM);
@@ -471,13 +473,8 @@ void serve(const Serve& wanted, const StartConfig& config, const Common& common,
   // addresses work before it changes a queue.
   if (config.is_peer || !config.queues.queues.empty()) listeners->bind_http();
   options.observer = log;
-  if (options.cluster) {
-    // While a peer waits for its cluster, this tells supervisors whether to start the next instance.
-    options.cluster->on_waiting = [&listeners](const Readiness& now) {
-      listeners->set_readiness(now);
-      if (now.ready) (void)notify_systemd("READY=1");
-    };
-  }
+  if (options.cluster)
+    options.cluster->on_waiting = [&listeners](const Readiness& now) { listeners->set_readiness(now); };
   node = open_unless_stopped(options, stop_signals, *log);
   listeners->bind(*node);
   ServerBridges bridges(*node, log);

@@ -170,7 +170,6 @@ void Cluster::remove(Host member) {
 
 void Cluster::await_ready(Host server) {
   wait_until(server_name(server) + " is ready", [&] { return is_ready(server); });
-  // An initial member is also ready while it waits for the others, and has no final id then.
   owner_of(server);
   ids_[server] = peer_id_of(disk_of(directory_, server) + "/data").value();
   members_.insert(server);
