@@ -17,12 +17,12 @@
 #include <boost/beast/http.hpp>
 #include <charconv>
 #include <cstdio>
-#include <filesystem>
-#include <future>
+#include <functional>
 #include <latch>
 #include <peerq/asio.hpp>
 #include <peerq/peerq.hpp>
-#include <thread>
+
+#include "run_and_leave.hpp"
 
 namespace {
 
@@ -110,7 +110,7 @@ class Frontend {
     }
     if (request.target() != "/jobs" || request.method() != http::verb::post)
       co_return respond(http::status::not_found, "use POST /jobs, GET /readyz or GET /healthz");
-    if (!jobs_) co_return respond(unavailable, "the service is starting");
+    if (!jobs_) co_return respond(unavailable, waiting_.reason);
 
     // After a 503 the job may be stored or not. With a key, the caller can safely post it again.
     const peerq::SendOptions options{.deduplication_id = std::string(request["Idempotency-Key"]),
@@ -131,13 +131,6 @@ class Frontend {
   std::optional<peerq::Queue> jobs_;
 };
 
-/// Returns null if the process is told to stop while it waits for its cluster.
-std::shared_ptr<peerq::Node> open_node(const peerq::NodeOptions& options) {
-  auto opened = peerq::Node::open(options);
-  if (!opened && options.stop.stop_requested()) return nullptr;
-  return std::make_shared<peerq::Node>(std::move(opened).value());
-}
-
 /// Accepts and processes jobs until `stop`.
 void serve(const std::shared_ptr<peerq::Node>& node, Frontend& frontend, const std::stop_token& stop) {
   frontend.report_waiting({.alive = true, .reason = "waiting for a quorum"});
@@ -149,41 +142,9 @@ void serve(const std::shared_ptr<peerq::Node>& node, Frontend& frontend, const s
   std::latch stopped(1);
   const std::stop_callback on_stop(stop, [&] { stopped.count_down(); });
   stopped.wait();
-  if (node->has_left_cluster()) {
-    frontend.report_waiting({.alive = true, .reason = "joining again"});
-  } else {
-    frontend.finish();
-  }
+  // A leave can take an hour, and a liveness probe must not end it, so the frontend goes on answering.
+  frontend.report_waiting({.alive = true, .reason = node->has_left_cluster() ? "joining again" : "stopping"});
   worker.stop(10s);
-}
-
-/// Runs an instance whose disk does not last. The grace period in service.yaml covers its longest wait.
-void run_and_leave(const peerq::NodeOptions& options, Frontend& frontend) {
-  while (const auto node = open_node(options)) {
-    std::stop_source serving;
-    auto service = std::async(std::launch::async, serve, node, std::ref(frontend), serving.get_token());
-    // A leave that began before a restart goes on. The instance then joins again with an empty directory.
-    while (!options.stop.stop_requested() && !node->has_left_cluster()) {
-      if (service.wait_for(100ms) == std::future_status::ready) break;
-    }
-    serving.request_stop();
-    service.get();
-
-    const auto deadline = std::chrono::steady_clock::now() + 1h;
-    while (!node->has_left_cluster()) {
-      const auto left = node->leave_cluster(30s);
-      if (left) break;
-      if (!node->readiness().alive || std::chrono::steady_clock::now() >= deadline) {
-        node->close().value();
-        throw std::runtime_error("keep the directory, because the leave has failed: " + left.error().text());
-      }
-      fmt::print(stderr, "still running, because stopping could lose messages: {}\n", left.error().text());
-      std::this_thread::sleep_for(1s);
-    }
-    node->close().value();
-    std::filesystem::remove_all(options.data_dir);
-    if (options.stop.stop_requested()) return;
-  }
 }
 
 void run(std::uint16_t port, peerq::NodeOptions options, bool leaves) {
@@ -191,11 +152,14 @@ void run(std::uint16_t port, peerq::NodeOptions options, bool leaves) {
   Frontend frontend(port, stopping);
   options.stop = stopping.get_token();
   if (options.cluster) options.cluster->on_waiting = std::bind_front(&Frontend::report_waiting, &frontend);
-  if (leaves && options.cluster) return run_and_leave(options, frontend);
-  if (const auto node = open_node(options)) {
-    serve(node, frontend, options.stop);
-    node->close().value();
-  }
+  if (leaves && options.cluster)
+    return run_and_leave(options, [&](const auto& node, const auto& stop) { serve(node, frontend, stop); });
+  auto opened = peerq::Node::open(options);
+  if (!opened && options.stop.stop_requested()) return;
+  const auto node = std::make_shared<peerq::Node>(std::move(opened).value());
+  serve(node, frontend, options.stop);
+  frontend.finish();
+  node->close().value();
 }
 
 }  // namespace
@@ -217,7 +181,8 @@ int main(int argc, char** argv) try {
         stderr);
     return 2;
   }
-  peerq::NodeOptions options{.data_dir = argc > 2 ? argv[2] : "service.peerq"};
+  peerq::NodeOptions options{.data_dir = argc > 2 ? argv[2] : "service.peerq",
+                             .max_disk_bytes = 8ULL << 30};  // below the size of the volume
   if (argc > 3) {
     options.cluster = {
         .address = argv[4], .peers = {argv + 5, argv + argc}, .auto_join = true, .credentials_file = argv[3]};

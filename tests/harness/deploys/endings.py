@@ -46,6 +46,7 @@ def scale_to_last_voter(platform: Platform) -> Instance:
     assert staying, "the last voter has exited"
     await_leaves([one for one in old if one not in staying])
     staying[0].process.wait_for("this peer is the last voter")
+    assert staying[0].request("GET", manifest.LIVENESS_PATH) == 200, "the last voter fails its liveness probe"
     return staying[0]
 
 

@@ -2,7 +2,7 @@
 
 It knows only what Kubernetes would: whether an instance is ready, and whether it has exited. The name of the
 service has one record for each running instance. Every ready instance gets numbered jobs over HTTP. Instances
-that join and leave run as examples/service.yaml says.
+that join and leave run as examples/service.yaml and examples/service_founders.yaml say.
 """
 
 import itertools
@@ -31,10 +31,9 @@ class Instance:
         self.platform = platform
         self.number = number
         self.ip = f"10.0.0.{number + 10}"
-        self.follows_manifest = platform.leaves and number >= FOUNDERS
-        host = self.ip.replace(".", "-") if self.follows_manifest else f"i{number}"
-        self.name = f"{host}.{SERVICE_NAME}"
-        self.address = f"tls://{self.name}:7400"
+        self.pod = f"{manifest.FOUNDER_NAME}-{number}" if number < FOUNDERS else f"i{number}"
+        self.name = f"{self.pod}.{SERVICE_NAME}"
+        self.address = f"tls://{self.ip if platform.leaves and number >= FOUNDERS else self.name}:7400"
         self.directory = platform.directory / f"data{number}"
         self.log = platform.directory / f"instance{number}.log"
         self.process = None
@@ -44,13 +43,15 @@ class Instance:
 
     def start(self):
         is_founder = self.number < FOUNDERS
-        peers = [f"tls://i{number}.{SERVICE_NAME}:7400" for number in range(FOUNDERS)]
-        command = [self.platform.program, *["--leave"] * self.platform.leaves, "8080", self.directory,
-                   self.platform.credentials, self.address, *(peers if is_founder else [SERVICE])]
-        if self.follows_manifest:
-            command = manifest.command(self.platform.program, self.ip, self.directory,
-                                       self.platform.credentials)
-        self.spawn(command)
+        if self.platform.leaves:
+            self.spawn(manifest.command(manifest.FOUNDERS_TEXT if is_founder else manifest.TEXT, {
+                "$(POD)": self.pod, "$(POD_IP)": self.ip, "example_service": self.platform.program,
+                "/var/lib/service/data": self.directory,
+                "/etc/peerq/cluster.pem": self.platform.credentials}))
+        else:
+            peers = [one.address for one in self.platform.instances[:FOUNDERS]] if is_founder else [SERVICE]
+            self.spawn([self.platform.program, "8080", self.directory, self.platform.credentials,
+                        self.address, *peers])
 
     def spawn(self, command):
         with self.host.entered():
@@ -91,7 +92,7 @@ class Instance:
 
 
 class Platform(Rig):
-    """With `leaves`, the instances follow the guide's recipe at SIGTERM. Otherwise they only close.
+    """With `leaves`, the instances follow the manual's recipe at SIGTERM. Otherwise they only close.
 
     Create it in a process of its own, which it moves to new network and mount namespaces.
     """
@@ -121,7 +122,7 @@ class Platform(Rig):
         lines += [f"{instance.ip} {SERVICE_NAME}" for instance in self.running()
                   if manifest.PUBLISHES_UNREADY or not instance.is_stopping]
         self.names.seek(0)
-        self.names.write("\n".join(lines).ljust(4095, "\n").encode())
+        self.names.write("\n".join(lines).ljust(8191, "\n").encode())
 
     def login(self, address):
         return ["--server", address, "--credentials-file", self.credentials]
@@ -133,7 +134,7 @@ class Platform(Rig):
 
     def found(self):
         """Starts the initial members, and stores messages that nobody receives until `check`."""
-        self.tool("cluster", "credentials", self.credentials, f"*.{SERVICE_NAME}")
+        self.tool("cluster", "credentials", self.credentials)
         founders = self.add(FOUNDERS)
         self.run_tool("queue", "create", "backlog")
         self.run_tool("send", "backlog", lines=BACKLOG)
