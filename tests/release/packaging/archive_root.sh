@@ -41,11 +41,12 @@ use_prefix() {
 }
 
 run_cluster() {
-  peerq cluster credentials cluster.pem 127.0.0.1
+  peerq cluster credentials cluster.pem 127.0.0.1 # the host is for own_libraries
+  https=https://127.0.0.1:0
   a=tls://127.0.0.1:7401 b=tls://127.0.0.1:7402 c=tls://127.0.0.1:7403
-  ./instance a.peerq $a $a $b $c >a.log & pid_a=$!
-  ./instance b.peerq $b $a $b $c >b.log & pid_b=$!
-  ./instance c.peerq $c $a $b $c >c.log & pid_c=$!
+  ./instance a.peerq $https $a $a $b $c >a.log & pid_a=$!
+  ./instance b.peerq $https $b $a $b $c >b.log & pid_b=$!
+  ./instance c.peerq $https $c $a $b $c >c.log & pid_c=$!
   for log in a.log b.log c.log; do await started $log; done
   kill -9 $pid_a
   peerq --server $b --credentials-file cluster.pem send jobs invoice
@@ -77,7 +78,8 @@ run_with_clang() {
 }
 
 run_readme() {
-  for program in hello words instance; do compile $program peerq; done
+  for program in hello words; do compile $program peerq; done
+  compile instance "peerq-http peerq"
   prints 'received: hello' ./hello
   prints '800 words' ./words
   run_cluster
