@@ -31,6 +31,7 @@ dependencies:
   - git
   - groff
   - python>=3.10
+  - pyyaml
   - rapidcheck
   # The examples email, libuv and media
   - aiosmtpd

@@ -2,6 +2,7 @@
 """Plays an example of docs/manual/cluster with real processes.
 
 Usage: examples.py PEERQ kubernetes|scale_to_zero|systemd|credentials
+       examples.py PEERQ instance PROGRAM   plays examples/instance.yaml with the program of the guide
 
 Each instance has its own network namespace, and its own /etc, /run and /var/lib, so the command lines run
 unchanged. Host names resolve only through that /etc/hosts, and no route leads out of the test's network.
@@ -24,17 +25,20 @@ from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "harness"))
 
+from deploys import manifest  # noqa: E402
 from rig import PATIENCE, Process, Rig, json_lines, repeating, run, status_of, wait_until  # noqa: E402
 from slow_link.network import SwitchedHost, add_switch, enter_sandbox  # noqa: E402
 
 PAGES = Path(__file__).resolve().parents[3] / "docs/manual/cluster"
 PAGE = (PAGES / "deployment.md").read_text(encoding="utf-8")
 CLUSTER_PAGE = (PAGES / "cluster.md").read_text(encoding="utf-8")
+INSTANCE_MANIFEST = (manifest.EXAMPLES / "instance.yaml").read_text(encoding="utf-8")
 OWNER = ["--server", "shm:///var/lib/peerq/socket"]
 GRACE_SECONDS = 30  # the default of Kubernetes
 INSTANCES = 5
 NAMES = [f"{letter}.example" for letter in "abcde"]
-DOMAINS = ("peerq.default.svc", "queue.example")
+HOSTS = ("peerq-{}.peerq.default.svc", "peerq-{}.queue.example",
+         "instance-{}.instance.default.svc.cluster.local")
 MOUNT_AND_RUN = 'mount -n --bind "$1" /etc && mount -n --bind "$2/lib" /var/lib && ' \
                 'mount -n --bind "$2/run" /run && shift 2 && exec "$@"'
 
@@ -46,10 +50,16 @@ def from_page(pattern: str) -> tuple[str, ...]:
 
 
 class Site(Rig):
-    """The network, the keys and the instances."""
+    """The network, the keys and the instances. They run the tool, unless the guide's `program` is given."""
 
-    def __init__(self, tool: str, arguments: Callable[[int], list[str]]) -> None:
+    def __init__(self, tool: str, arguments: Callable[[int], list[str]], program: str = "") -> None:
         super().__init__(tool)
+        self.program = [self.tool_path]
+        self.manifest = PAGE
+        if program:
+            self.manifest = INSTANCE_MANIFEST
+            self.program = ["env", "-C", manifest.find(r"workingDir: (.*)", self.manifest),
+                            os.path.abspath(program)]
         self.arguments = arguments
         self.running: dict[int, Process] = {}
         self._make_etc()
@@ -61,7 +71,7 @@ class Site(Rig):
     def _make_etc(self) -> None:
         keys = self.directory / "etc/peerq"
         keys.mkdir(parents=True)
-        hosts = (f"10.0.0.{n + 1} peerq-{n}.{domain}\n" for n in range(INSTANCES) for domain in DOMAINS)
+        hosts = (f"10.0.0.{n + 1} {host.format(n)}\n" for n in range(INSTANCES) for host in HOSTS)
         names = (f"10.0.0.{n + 1} {name}\n" for n, name in enumerate(NAMES))
         (self.directory / "etc/hosts").write_text("".join([*hosts, *names]))
         (self.directory / "etc/nsswitch.conf").write_text("hosts: files\n")
@@ -80,11 +90,14 @@ class Site(Rig):
             (self.directory / f"disk-{name}" / folder / "peerq").mkdir(parents=True)
 
     def start_tool(self, machine: int | str, *arguments: str, **options: Any) -> Process:
-        """Starts the tool in an instance, or on the clients' machine."""
+        return self.start_program(machine, self.tool_path, *arguments, **options)
+
+    def start_program(self, machine: int | str, *command: str, **options: Any) -> Process:
+        """Starts a program in an instance, or on the clients' machine."""
         mounts = ["unshare", "--mount", "sh", "-c", MOUNT_AND_RUN, "sh", self.directory / "etc",
                   self.directory / f"disk-{machine}"]
         with self.hosts[machine].entered() if isinstance(machine, int) else contextlib.nullcontext():
-            return self.spawn([*mounts, self.tool_path, *arguments], machine, **options)
+            return self.spawn([*mounts, *command], machine, **options)
 
     def call(self, machine: int | str, *arguments: str) -> tuple[int, str]:
         """Returns the exit status and the standard output."""
@@ -102,7 +115,7 @@ class Site(Rig):
         return self.output_of(*OWNER, *arguments, machine=number, **options)
 
     def start(self, number: int, **options: Any) -> None:
-        self.running[number] = self.start_tool(number, *self.arguments(number), **options)
+        self.running[number] = self.start_program(number, *self.program, *self.arguments(number), **options)
 
     def scale(self, count: int, awaits_readiness: bool = True) -> None:
         """Starts and stops the pods at once, and treats their volumes as the manifest says."""
@@ -121,7 +134,8 @@ class Site(Rig):
     def probe(self, number: int, kind: str) -> int | None:
         """Returns the HTTP status, if there is an answer. Like the kubelet, it checks no certificate."""
         assert self.running[number].is_running(), f"instance {number} has exited"
-        port, path = from_page(rf"{kind}Probe:\n +httpGet: {{scheme: HTTPS, port: (\d+), path: (\S+)}}")
+        get = manifest.find(rf"{kind}Probe:\n +httpGet: {{scheme: HTTPS, port: (.*)}}", self.manifest)
+        port, path = get.split(", path: ")
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
@@ -180,6 +194,10 @@ class Load:
 def kubernetes_arguments(number: int) -> list[str]:
     (items,) = from_page(r"^ +args:\n((?: +- .*\n)+)")
     return [item.replace("$(POD)", f"peerq-{number}") for item in re.findall(r"- (.*)", items)]
+
+
+def instance_arguments(number: int) -> list[str]:
+    return manifest.command(INSTANCE_MANIFEST, {"$(POD)": f"instance-{number}"})[1:]
 
 
 def systemd_arguments(number: int) -> list[str]:
@@ -276,6 +294,28 @@ def play_scale_to_zero(site: Site) -> None:
         load.finish()
 
 
+def play_instance(site: Site) -> None:
+    """The first pod waits alone. Later a client sends a job before each step of a rolling update."""
+    def processed() -> set[str]:
+        logs = ((site.directory / f"{number}.log").read_text() for number in range(3))
+        return set(re.findall(r"^processed (.*)", "".join(logs), re.M))
+
+    site.start(0)
+    wait_until(lambda: site.probe(0, "liveness"), "the first pod answers")
+    time.sleep(3)  # it has now asked for the others several times
+    assert (site.probe(0, "liveness"), site.probe(0, "readiness")) == (200, 503), "a lone pod's probes"
+    site.scale(3)
+    login = ["--server", ",".join(instance_arguments(0)[-3:]), "--credentials-file", "/etc/peerq/cluster.pem"]
+    for number in reversed(range(3)):
+        site.running[number].wait_for("started\n")
+        site.output_of(*login, "send", "jobs", f"job-{number}")
+        wait_until(lambda: f"job-{number}" in processed(), "the job is processed")
+        site.running[number].signal()
+        site.running[number].finish(idle=GRACE_SECONDS)
+        site.start(number)
+        site.await_ready(number)
+
+
 def play_systemd(site: Site) -> None:
     for number in range(3):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
@@ -366,10 +406,11 @@ def main() -> None:
         os.environ.pop(name, None)
     examples = {"kubernetes": (kubernetes_arguments, play_kubernetes),
                 "scale_to_zero": (kubernetes_arguments, play_scale_to_zero),
+                "instance": (instance_arguments, play_instance),
                 "systemd": (systemd_arguments, play_systemd),
                 "credentials": (credentials_arguments, play_credentials)}
     arguments, play = examples[sys.argv[2]]
-    with Site(sys.argv[1], arguments) as site:
+    with Site(sys.argv[1], arguments, *sys.argv[3:]) as site:
         play(site)
 
 
