@@ -1,4 +1,4 @@
-# Runs service.cpp in Kubernetes, as instances without lasting disks. Its image needs curl.
+# Runs service/service.cpp in Kubernetes, as instances without lasting disks. Its image needs curl.
 #
 #   peerq cluster credentials cluster.pem
 #   kubectl create secret generic peerq --from-file=cluster.pem

@@ -1,4 +1,4 @@
-"""A platform that runs the instances of examples/service.cpp, each on a host of its own.
+"""A platform that runs the instances of examples/service/service.cpp, each on a host of its own.
 
 It knows only what Kubernetes would: whether an instance is ready, and whether it has exited. The name of the
 service has one record for each running instance. Every ready instance gets numbered jobs over HTTP. Instances

@@ -32,7 +32,7 @@ def command(text: str, replacements: dict[str, object]) -> list[str]:
 
 def longest_stop_seconds() -> int:
     """The sum of the recipe's timeouts."""
-    source = "".join((EXAMPLES / name).read_text(encoding="utf-8")
+    source = "".join((EXAMPLES / "service" / name).read_text(encoding="utf-8")
                      for name in ("service.cpp", "run_and_leave.hpp"))
     seconds = re.findall(r"(?:expires_after|leave_cluster|sleep_for|worker.stop)\((\d+)s\)", source)
     return 3600 * int(find(r"deadline = .* \+ (\d+)h;", source)) + sum(map(int, seconds))

@@ -1,4 +1,4 @@
-"""Runs examples/service.cpp as real processes. Usage: service_example.py TOOL SERVICE"""
+"""Runs examples/service/service.cpp as real processes. Usage: service_example.py TOOL SERVICE"""
 
 import re
 import sys

@@ -26,7 +26,7 @@ set_tests_properties("${name}" PROPERTIES LABELS docs TIMEOUT 60)
 
 set(name "deployment: run_and_leave.hpp compiles alone")
 add_test(NAME "${name}" COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -x c++ /dev/null
-  "-I${PROJECT_SOURCE_DIR}/include" -include "${PROJECT_SOURCE_DIR}/examples/run_and_leave.hpp")
+  "-I${PROJECT_SOURCE_DIR}/include" -include "${PROJECT_SOURCE_DIR}/examples/service/run_and_leave.hpp")
 set_tests_properties("${name}" PROPERTIES LABELS matrix TIMEOUT 300)
 
 set(prefix "${CMAKE_CURRENT_BINARY_DIR}/conda/kubernetes")

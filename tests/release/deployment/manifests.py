@@ -9,7 +9,7 @@ import yaml
 ROOT = Path(__file__).resolve().parents[3]
 CLUSTER_DOMAIN = ".cluster.local"
 # The sources that set `max_disk_bytes` for the images that have no such option.
-PROGRAMS = {"instance": "docs/manual/guide/service.md", "service": "examples/service.cpp"}
+PROGRAMS = {"instance": "docs/manual/guide/service.md", "service": "examples/service/service.cpp"}
 
 
 def find_manifests():

@@ -72,7 +72,7 @@ void ServiceLife::terminate_all() {
   stopped_.insert(running_.begin(), running_.end());
 }
 
-/// One turn of examples/run_and_leave.hpp, for each running instance.
+/// One turn of examples/service/run_and_leave.hpp, for each running instance.
 void ServiceLife::follow_recipe() {
   for (const std::size_t instance : InstanceSet(running_)) {
     Node* const node = instances_.node(instance);

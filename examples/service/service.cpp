@@ -2,7 +2,7 @@
 // `GET /readyz` and `GET /healthz` answer health probes, also while the cluster forms.
 // Usage: example_service [--leave] [HTTP_PORT DIRECTORY [CREDENTIALS_FILE OWN_ADDRESS PEER_ADDRESSES...]]
 // Without addresses it is a single node. It runs until SIGINT or SIGTERM, and then only closes, as an
-// instance with a lasting disk should. With --leave it first leaves its cluster, as in service.yaml.
+// instance with a lasting disk should. With --leave it first leaves its cluster, as in ../service.yaml.
 
 #include <fmt/format.h>
 

@@ -18,7 +18,7 @@
 /// removes the peer earlier, it joins again with an empty directory, and `serve` is called with the new node.
 ///
 /// Throws what `serve` throws, and if the node cannot be opened or has not left after an hour. The directory
-/// is then kept. The platform's grace period must cover that hour, as it does in service.yaml.
+/// is then kept. The platform's grace period must cover that hour, as it does in ../service.yaml.
 inline void run_and_leave(
     const peerq::NodeOptions& options,
     const std::function<void(const std::shared_ptr<peerq::Node>&, const std::stop_token&)>& serve) {
