@@ -123,7 +123,7 @@ enum {
    * (peerq_results_record) has the field group_parked. If that is 1, the reject has parked the FIFO group
    * instead. The group's later messages are then no longer leased, so neither process nor ack them. */
   PEERQ_REJECT = 4,
-  PEERQ_EXTEND = 5, /**< Makes its lease end `visibility_timeout` (a required option) from now. */
+  PEERQ_EXTEND = 5,  /**< Makes its lease end `visibility_timeout` (a required option) from now. */
   /** Returns it after its job failed. It waits as the queue's retry policy says, by default for a delay
    * that starts at 1 s and doubles. On a full disk, it returns without its reason. Options: reason;
    * quiet, which omits the library's warning; and either `cause` or `exit_status`.
