@@ -20,16 +20,16 @@ namespace peerq {
 /// | `void` | it returns | it takes a stop token, and the token was stopped |
 /// | `bool` | true | false |
 /// | `Error`, `errc`, `std::error_code`, `std::exception_ptr`, also in an `optional` | no error | an error |
-/// | an `optional` of an exception, such as `std::runtime_error` | no exception | an exception |
+/// | an `optional` of a `std::exception`, or of a derived type | no exception | an exception |
 /// | `Result<T>`, `std::optional<T>`, `std::expected<T, E>` | a value, read by this table | no value |
 /// | a container of `Result`s | all succeeded | one failed |
 /// | a status type with `bool ok()`, such as `grpc::Status` | true | false |
 /// | `std::future<T>`; with peerq/asio.hpp, `boost::asio::awaitable<T>` | awaited, then read as `T` | |
 ///
 /// A `Result`, `optional` or `expected` may hold any other value too, which counts as success. An `optional`
-/// of your own enum does not compile, nor does a container, tuple or variant that can hold an error, an
-/// exception or a future. A failed status or an exception gives the retry its `error_message()`, `message()`,
-/// `ToString()` or `what()` as the reason.
+/// of your own enum does not compile, nor does a container, tuple or variant that can hold an error, a
+/// status, an exception or a future. A failed status or an exception gives the retry its `error_message()`,
+/// `message()`, `ToString()` or `what()` as the reason.
 ///
 /// Other types do not compile. That includes numbers and your own enums, which do not say what counts as a
 /// failure, and types that stand for work not yet done (other coroutines, senders, callables).

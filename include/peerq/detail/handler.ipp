@@ -67,9 +67,8 @@ concept ErrorValue = std::same_as<R, Error> || std::same_as<R, std::exception_pt
                      std::convertible_to<R, std::error_code> || std::convertible_to<R, std::error_condition>;
 
 template <class R>
-concept ExceptionValue = requires(const R& exception) {
-  { exception.what() } -> std::convertible_to<std::string_view>;
-};
+concept ExceptionValue = requires(const R& exception) { exception.what(); } &&
+                         std::derived_from<std::remove_cvref_t<R>, std::exception>;
 
 template <class R>
 concept FutureValue = requires(R& future) {
@@ -118,8 +117,8 @@ template <class R>
 concept CompoundValue =
     requires { std::tuple_size<R>::value; } || requires(R& variant) { variant.valueless_by_exception(); };
 
-/// Whether the type is or holds an error, an exception or a future. `Depth` ends the search in a type that
-/// contains itself, such as a path.
+/// Whether the type is or holds an error, a status, an exception or a future. `Depth` ends the search in a
+/// type that contains itself, such as a path.
 template <class Held, int Depth = 4>
 constexpr bool may_hold_failure();
 
@@ -139,7 +138,9 @@ constexpr bool may_hold_failure() {
   if constexpr (Depth == 0 || std::is_void_v<R>) {
     return false;
   } else if constexpr (ErrorValue<R> || ExceptionValue<R> || FutureValue<R> || ResultValue<R> ||
-                       requires(R& pointer) { pointer->what(); }) {
+                       StatusValue<R> || requires(R& pointer) {
+                         { *pointer } -> ExceptionValue;
+                       }) {
     return true;
   } else if constexpr (MaybeValue<R>) {
     return may_hold_failure<decltype(std::declval<R&>().value()), Depth - 1>();
@@ -214,7 +215,7 @@ std::string message_of([[maybe_unused]] Status& status) {
     return std::string(status.ToString());
   } else if constexpr (requires { std::string(status.status().message()); }) {
     return std::string(status.status().message());
-  } else if constexpr (ExceptionValue<Status>) {
+  } else if constexpr (requires { std::string(status.what()); }) {
     return std::string(status.what());
   } else if constexpr (requires { std::string(status ? status->what() : ""); }) {
     return std::string(status ? status->what() : "");

@@ -29,6 +29,7 @@ enum CurlCode { curl_ok, curl_failed };
 enum class JobStatus { ok, failed };
 struct GrpcStatus { bool ok() const; std::string error_message() const; };
 struct Incomplete;
+struct Event { std::string what() const; };
 struct LazyTask { struct promise_type; };
 struct LazyAwaitable { std::suspend_always operator co_await() const; };
 struct LazySender { using sender_concept = void; };
@@ -47,7 +48,7 @@ PLAIN_VALUES = ["double", "JobStatus", "const unsigned&", "std::string", "const 
                 "std::optional<std::unique_ptr<std::exception>>", "std::optional<std::vector<peerq::Error>>",
                 "peerq::Result<std::vector<std::future<void>>>",
                 "peerq::Result<std::variant<int, std::runtime_error>>",
-                "std::optional<std::pair<int, std::error_code>>",
+                "std::optional<std::pair<int, std::error_code>>", "peerq::Result<std::vector<GrpcStatus>>",
                 "std::vector<peerq::Result<std::future<void>>>"]
 UNSTARTED_WORK = ["LazyTask", "LazyAwaitable", "std::suspend_always", "LazySender", "Deferred",
                   "std::function<peerq::Outcome()>", "std::packaged_task<void()>", "peerq::Result<LazyTask>",
@@ -63,7 +64,8 @@ VERDICTS = ["void", "bool", "const bool&", "peerq::Outcome", "const peerq::Outco
             "std::optional<std::runtime_error>", "std::optional<std::filesystem::path>",
             "std::optional<std::shared_ptr<Incomplete>>", "peerq::Result<peerq::Attributes>",
             "peerq::Result<std::vector<peerq::Delivery>>", "peerq::Result<std::variant<int, std::string>>",
-            "peerq::Result<std::vector<peerq::Result<void>>>", "std::optional<std::array<int, 2>>"]
+            "peerq::Result<std::vector<peerq::Result<void>>>", "std::optional<std::array<int, 2>>",
+            "peerq::Result<std::vector<Event>>"]
 
 
 def consumer_of(result: str) -> str:
