@@ -141,8 +141,10 @@ saved_text() {
   send_returns() { "$tool" send jobs <returns; }
   expect 2 'sent 0, then .*line 1 has a carriage return without a line feed' send_returns
   expect 0 'sent 1' "$tool" send jobs --file returns
-  printf 'a\rb\351\r\n' | "$tool" send jobs >sent 2>&1
-  expect 0 'warning: the input became one message' cat sent
+  printf 'a\rb\rc\n' >returns
+  expect 2 'sent 0, then .*one line with carriage returns inside' send_returns
+  printf 'a\rb\351\r\nc\n' >returns
+  expect 0 'sent 2' send_returns
   "$tool" export >export
   printf '# a comment\nmax-disk = 1GB\n' >conf
   printf 'a long password\na note\n' >password

@@ -1,8 +1,8 @@
 // peerq send and peerq publish.
 //
-// A line is sent without its LF or CRLF, and without a byte-order mark. A CR alone ends no line: it is
-// part of the body if an LF ends that line, and is refused otherwise. With --json, publish prints the number
-// of `queues` for each message.
+// A line is sent without its LF or CRLF, and without a byte-order mark. A CR alone ends no line. It is part
+// of the body among several lines that end in LF, and is refused otherwise. With --json, publish prints the
+// number of `queues` for each message.
 
 #include "tools/peerq/commands/send.hpp"
 
@@ -15,6 +15,8 @@
 #include <cerrno>
 #include <cstring>
 #include <iostream>
+#include <optional>
+#include <utility>
 #include <variant>
 
 #include "peerq/detail/message_checks.hpp"
@@ -180,22 +182,27 @@ void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender
     if (typed) end_progress();
   };
   std::uint64_t lines = 0;
-  bool has_returns = false;
+  // A file whose lines end in CR looks like one line, so such a first line waits for a second.
+  std::optional<std::pair<std::string, MessageOrigin>> held;
   for (; auto line = need(reader.next(before_read)); ++lines) {
     if (reader.number() == 1 && (line->starts_with("\xFF\xFE") || line->starts_with("\xFE\xFF")))
       throw Failure{{errc::invalid_argument,
                      "standard input is UTF-16 text; save it as UTF-8, or use --file for binary data"}};
-    if (lines == 0) has_returns = line->contains('\r');
-    sender.add(std::move(*line), {"line", reader.number()});
+    const MessageOrigin origin{"line", reader.number()};
+    if (auto first = std::exchange(held, std::nullopt)) sender.add(std::move(first->first), first->second);
+    if (lines == 0 && line->contains('\r')) {
+      held.emplace(std::move(*line), origin);
+    } else {
+      sender.add(std::move(*line), origin);
+    }
+  }
+  if (held) {
+    throw Failure{{errc::invalid_argument,
+                   "standard input is one line with carriage returns inside; end each line with LF or CRLF, "
+                   "or send one message with --file -"}};
   }
   sender.flush_early();
   end_progress();
-  // The input is not split there, because a body may contain carriage returns.
-  if (lines == 1 && has_returns) {
-    warn(common,
-         "the input became one message, because a carriage return alone does not end a line; "
-         "to send each line, convert the line ends to LF");
-  }
   if (reader.number() == lines) return;
   warn(common, fmt::format("skipped {}; --keep-empty sends empty lines",
                            count_with_noun(reader.number() - lines, "empty line")));
