@@ -125,6 +125,7 @@ class SalvageLoader final : public storage::SalvageSink {
   }
 
   Result<void> add_message(storage::SalvagedMessage found) override {
+    if (auto held = hold_groups(); !held) return held;
     const bool is_full = batch_.messages.size() == limits::send_entries_max ||
                          batch_.bytes + found.payload.size() > limits::page_bytes_max;
     if (auto sent = is_full || found.queue != batch_.queue ? flush() : Result<void>(); !sent) return sent;
@@ -157,7 +158,8 @@ class SalvageLoader final : public storage::SalvageSink {
   }
 
   Result<SalvageSummary> finish() {
-    auto done = flush();
+    auto done = hold_groups();
+    if (done) done = flush();
     for (const auto& [queue, count] : expired_) {
       add_loss(queue, {},
                fmt::format("the time-to-live has ended for {} of its messages; to keep them, salvage again "
@@ -167,9 +169,6 @@ class SalvageLoader final : public storage::SalvageSink {
     for (auto& [name, target] : targets_) {
       if (done) done = finish_queue(target);
       summary_.queues.push_back({name, target.messages});
-    }
-    for (const auto& [queue, group] : groups_) {
-      if (done) done = tolerate(hold_group(queue, group), queue, "the state of group " + group.name);
     }
     for (const Schedule& schedule : schedules_) {
       if (done) done = tolerate(put_schedule(schedule), schedule.key.queue, "schedule " + schedule.key.name);
@@ -326,6 +325,17 @@ class SalvageLoader final : public storage::SalvageSink {
     auto done = create(target);
     if (done) done = tolerate(node_.update_queue(config.name, config.options), config.id, "its options");
     return done && config.paused ? target.queue->pause() : done;
+  }
+
+  /// Comes before the messages, so that a parked group continues if its failed message expires at once (S63).
+  Result<void> hold_groups() {
+    for (const auto& [queue, group] : std::exchange(groups_, {})) {
+      const auto target = targets_.find(name_of(queue));
+      auto done = target != targets_.end() ? create(target->second) : Result<void>();
+      if (done) done = tolerate(hold_group(queue, group), queue, "the state of group " + group.name);
+      if (!done) return done;
+    }
+    return {};
   }
 
   Result<void> hold_group(QueueId id, const engine::GroupRow& group) {

@@ -50,4 +50,29 @@ TEST_CASE("a restore warns of the messages that have expired, and a salvage keep
   CHECK(warnings.empty());
 }
 
+TEST_CASE("a salvage lets a parked group continue only if its failed message has expired (S63)", "[backup]") {
+  const TemporaryDirectory temporary;
+  {
+    testkit::Simulation simulation;
+    Node node = open_in_virtual_time(simulation, {.directory = temporary.inside("data")}).value();
+    const Queue steps = node.create_queue("steps", {.type = QueueType::fifo}).value();
+    steps.send("fails and expires", {.time_to_live = std::chrono::hours(96), .group_id = "a"}).value();
+    steps.send("fails", {.group_id = "b"}).value();
+    for (int i = 0; i < 2; ++i) steps.receive().value().at(0).reject("no").value();
+    for (const char* group : {"a", "b"}) steps.send("follows", {.group_id = group}).value();
+    copy_as_killed(temporary.inside("data"), temporary.inside("killed"));
+  }
+  salvage(temporary.inside("killed"), temporary.inside("saved")).value();
+
+  Node saved = Node::open({.data_dir = temporary.inside("saved")}).value();
+  const Queue steps = saved.open_queue("steps").value();
+  const auto received = steps.receive({.max_messages = 10, .wait = std::chrono::seconds(10)}).value();
+  REQUIRE(received.size() == 1);
+  CHECK(received[0].body() == "follows");
+  CHECK(received[0].group_id() == "a");
+  const auto parked = steps.list_groups({.state = GroupState::parked}).value().groups;
+  REQUIRE(parked.size() == 1);
+  CHECK((parked[0].group_id == "b" && parked[0].parked_by_failure));
+}
+
 }  // namespace peerq::test

@@ -246,6 +246,7 @@ Result<void> save_messages_by_part(std::deque<StoreSalvage>& stores) {
     for (SalvagedTables& shard : store.shards()) shards.push_back(&shard);
   }
   try {
+    for (SalvagedTables* const shard : shards) shard->save_held_groups();
     for (std::uint32_t part = 0; part < limits::partitions_max; ++part) {
       for (SalvagedTables* const shard : shards) {
         if (auto saved = shard->save_part(part); !saved) return saved;

@@ -67,7 +67,7 @@ class SalvageSink {
   virtual void add_user(engine::UserInfo user) = 0;
   /// The messages of a group, and those without one of a priority, come in order. An error ends the salvage.
   virtual Result<void> add_message(SalvagedMessage message) = 0;
-  /// A group that is paused or parked.
+  /// A group that is paused or parked. All come before the messages.
   virtual void add_held_group(QueueId queue, engine::GroupRow group) = 0;
   virtual void add_schedule(engine::ScheduleKey key, engine::ScheduleRow schedule,
                             engine::ScheduleBodyRow body) = 0;

@@ -144,7 +144,7 @@ Result<void> SalvagedTables::save_rest() {
     sink_.add_loss(key.queue, {},
                    fmt::format("{} more of its messages were not found", row.live() - found_[key.queue]));
   });
-  save_settings();
+  save_schedules();
   return status_;
 }
 
@@ -154,7 +154,8 @@ void SalvagedTables::add_queue(const engine::QueueConfig& config) {
   sink_.add_queue(config);
 }
 
-void SalvagedTables::save_settings() {
+void SalvagedTables::save_held_groups() {
+  if (!sink_.needs_contents()) return;
   each<engine::GroupRow>({}, {past_all_queues, 0}, [this](const auto& key, const auto& row) {
     if ((!row.paused && !row.parked) || !options_.contains(key.queue)) return;
     engine::GroupRow group = row;
@@ -163,6 +164,9 @@ void SalvagedTables::save_settings() {
     if (queue && queue->purges != group.purges) group.parked = false;
     sink_.add_held_group(key.queue, std::move(group));
   });
+}
+
+void SalvagedTables::save_schedules() {
   each<engine::ScheduleRow>({}, {past_all_queues, {}}, [this](const auto& key, const auto& row) {
     const auto body = tables_.find<engine::ScheduleBodyRow>(key);
     if (!body) return sink_.add_loss(key.queue, {}, fmt::format("the body of schedule {} is lost", key.name));

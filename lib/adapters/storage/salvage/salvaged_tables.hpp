@@ -35,9 +35,11 @@ class SalvagedTables {
   /// Works out how the stored times differ from the clock. `id` is the shard's id in the node, which for a
   /// spread shard is not the one in its store.
   void compare_with_clock(ShardId id);
+  /// Passes on the groups that are paused or parked.
+  void save_held_groups();
   /// Passes on the messages of the parts with this number. A queue that is not spread counts as part 0.
   Result<void> save_part(std::uint32_t part);
-  /// Passes on the moving messages, the bodies without a row, the held groups and the schedules.
+  /// Passes on the moving messages, the bodies without a row, and the schedules.
   Result<void> save_rest();
 
  private:
@@ -47,7 +49,7 @@ class SalvagedTables {
   void read_clock_state();
   Milliseconds lag_after_restore(WallTime arrived) const;
   void add_queue(const engine::QueueConfig& config);
-  void save_settings();
+  void save_schedules();
   void save_row(const engine::MessageKey& key, const engine::MessageRow& row);
   void save_stored(SalvagedMessage message);
   void save_payloads_without_row();
