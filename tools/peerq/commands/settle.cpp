@@ -182,7 +182,7 @@ void kick_all_parked(const Common& common, const Queue& queue) {
   if (groups == 0) return say(common, fmt::format("kicked {}", kicked), {{"kicked", kicked}});
   say(common, fmt::format("kicked {}", kicked), {{"kicked", kicked}, {"parked_groups", groups}});
   warn(common, fmt::format("queue {0} has {1}, which kick leaves parked: see `peerq group list {0}` and "
-                           "`peerq group unpark {0} --failed`",
+                           "`peerq group unpark {0} --failed` or `--all`",
                            queue.name(), count_with_noun(groups, "parked group")));
 }
 
