@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import time
 import weakref
 from collections.abc import Callable, Iterable, Mapping
@@ -271,7 +270,10 @@ def _absolute(path: Path, what: str) -> str:
     if not text:
         raise InvalidArgument(f"{what} is an empty path")
     if not os.path.lexists(text):  # A folder that is really named "~" may hold messages.
-        if re.match(r"[^/]*:(/|[0-9]{3,5}(/|$))", text):
+        first, slash, _ = text.partition("/")
+        _, colon, port = first.rpartition(":")
+        has_port = port.isascii() and port.isdigit() and 3 <= len(port) <= 5
+        if colon and (has_port or (slash and not port)):
             return text  # The library must still be able to see that it is an address.
         text = os.path.expanduser(text)
     return text if os.path.isabs(text) else os.path.join(os.getcwd(), text)
