@@ -70,8 +70,9 @@ TEST_CASE("a job whose transaction finds a blocking queue full pauses and uses n
   CHECK(consumer.statistics().handled < 16);
   CHECK(consumer.statistics().failed == 0);
   const auto warnings = rig.observer(0).lines(LogLevel::warning);
-  REQUIRE(warnings.size() == 1);
-  CHECK_THAT(warnings[0], ContainsSubstring("has returned 8 times without using an attempt"));
+  REQUIRE(warnings.size() == 2);
+  CHECK(rig.lines_containing(0, LogLevel::warning, "the cluster survives no loss") == 1);  // it has one peer
+  CHECK(rig.lines_containing(0, LogLevel::warning, "has returned 8 times without using an attempt") == 1);
   rig.next.receive_and_delete().value();
   rig.run_for(5s);
   CHECK(rig.jobs.statistics().value().deleted == 1);

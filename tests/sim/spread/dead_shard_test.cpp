@@ -69,7 +69,10 @@ TEST_CASE("peers that return after a recovery delete their replicas and change n
   rig.kill_majority();
   REQUIRE(rig.node(0).recover_shard(rig.shard, {.give_up = gives_up}));
   // The recovered shard returns `no_quorum` until it has its queue, and never reports the queue as deleted.
-  const auto sent = repeat_until_quorum(rig, 1ms, [&] { return hit.send("afterwards"); });
+  const auto send = [&] { return hit.send("afterwards", {.deduplication_id = "once"}); };
+  auto sent = repeat_until_quorum(rig, 1ms, send);
+  // So ends a send that this peer had forwarded when it became the shard's leader itself (S85).
+  if (sent.error() == errc::outcome_unknown) sent = repeat_until_quorum(rig, 1ms, send);
   CHECK(!std::ranges::contains(rig.ids, sent.value().id));
   CHECK(hit.erase(leased.receipt()).error() == (gives_up ? errc::ok : errc::stale_receipt));
 
