@@ -565,7 +565,9 @@ SimPeerProgress SimCluster::progress(std::size_t peer, ShardId shard) const {
 
 port::Store* SimCluster::store(std::size_t peer) const {
   const auto& machine = *machines_.at(peer);
-  const bool is_open = machine.node && !detail::Access::state(*machine.node)->ended();
+  // A kill runs the handlers of the calls that fail with the process, when the store may be gone already.
+  const bool is_open =
+      machine.node && !machine.executor->stopped() && !detail::Access::state(*machine.node)->ended();
   return is_open ? &machine.root->store() : nullptr;
 }
 
