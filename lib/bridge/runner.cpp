@@ -8,7 +8,7 @@
 
 #include "adapters/runtime/system_clock.hpp"
 #include "api/monitoring/monitor_calls.hpp"
-#include "consumer/thread_registry.hpp"
+#include "api/thread_registry.hpp"
 #include "os/exceptions.hpp"
 
 namespace peerq::detail {

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "api/thread_registry.hpp"
 #include "call/completion.hpp"
-#include "consumer/thread_registry.hpp"
 #include "peerq/port/signals.hpp"
 
 namespace peerq::detail {

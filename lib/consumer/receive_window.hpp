@@ -14,7 +14,7 @@
 #include <span>
 
 #include "api/node_state.hpp"
-#include "consumer/overtakes.hpp"
+#include "api/overtakes.hpp"
 
 namespace peerq::detail {
 

@@ -18,7 +18,7 @@
 #include <utility>
 
 #include "adapters/runtime/spinner.hpp"
-#include "consumer/thread_registry.hpp"
+#include "api/thread_registry.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/unique_function.hpp"
 

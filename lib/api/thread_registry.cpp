@@ -1,4 +1,4 @@
-#include "consumer/thread_registry.hpp"
+#include "api/thread_registry.hpp"
 
 #include <pthread.h>
 

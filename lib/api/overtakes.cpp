@@ -1,4 +1,4 @@
-#include "consumer/overtakes.hpp"
+#include "api/overtakes.hpp"
 
 #include <algorithm>
 
