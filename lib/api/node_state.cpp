@@ -20,7 +20,6 @@
 #include "call/guard/exception_guard.hpp"
 #include "call/inline.hpp"
 #include "call/meters.hpp"
-#include "consumer/state.hpp"
 #include "os/cancellation.hpp"
 #include "os/process_id.hpp"
 #include "peerq/base/plant.hpp"
@@ -202,13 +201,13 @@ void NodeState::confirm_clock() {
   if (!is_stranded()) core().confirm_clock();
 }
 
-void NodeState::add(const std::shared_ptr<ConsumerState>& consumer) {
+void NodeState::add(const std::shared_ptr<NodeConsumer>& consumer) {
   const std::lock_guard lock(root_.mutex_);
   std::erase_if(root_.consumers_, [](const auto& weak) { return weak.expired(); });
   root_.consumers_.push_back(consumer);
 }
 
-std::vector<std::weak_ptr<ConsumerState>> NodeState::consumers() const {
+std::vector<std::weak_ptr<NodeConsumer>> NodeState::consumers() const {
   const std::lock_guard lock(root_.mutex_);
   return root_.consumers_;
 }
@@ -237,13 +236,13 @@ void NodeState::stop_dependents(SteadyTime until) {
 bool NodeState::stop_consumers(Milliseconds timeout) {
   const SteadyTime began = core().clock().steady();
   const SteadyTime handled_by = deadline_after(began, timeout - timeout / 4);
-  std::vector<std::weak_ptr<ConsumerState>> consumers;
+  std::vector<std::weak_ptr<NodeConsumer>> consumers;
   {
     const std::lock_guard lock(mutex_);
     consumers.swap(consumers_);
   }
   for (const auto& weak : consumers) {
-    if (const auto consumer = weak.lock()) consumer->begin_stop(handled_by);
+    if (const auto consumer = weak.lock()) consumer->begin_stop();
   }
   stop_dependents(std::min(handled_by, began + limits::settlement_patience));
   bool can_join = true;

@@ -3,7 +3,9 @@
 
 #include <sys/types.h>
 
+#include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <functional>
@@ -86,6 +88,23 @@ class NodeDependent {
   virtual void begin_stop() = 0;
   /// Returns by `timeout`, and says whether all its work has ended.
   virtual bool stop(Milliseconds timeout) = 0;
+};
+
+/// A consumer, as the node that must stop it sees it. **Thread** any.
+class NodeConsumer {
+ public:
+  virtual ~NodeConsumer() = default;
+  /// Stops receiving and releases the messages that no handler has. Does not block.
+  virtual void begin_stop() = 0;
+  /// After `begin_stop`: waits until `until`, then releases the messages of the handlers still running and
+  /// waits for neither.
+  virtual void end_handlers(SteadyTime until) = 0;
+  /// After `end_handlers`: waits until `until` for the last settlements and releases.
+  virtual void end_requests(SteadyTime until) = 0;
+  /// Whether a thread of the consumer waits for a coroutine or future that may need the calling thread.
+  virtual bool thread_needs_caller() const = 0;
+  /// Whether it handles this queue with handlers that cannot run while the calling thread waits.
+  virtual bool needs_caller_to_drain(QueueId queue) const = 0;
 };
 
 struct ServerLink {
@@ -219,8 +238,8 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// a background thread.
   void abandon(Milliseconds patience = Milliseconds(0)) noexcept;
 
-  void add(const std::shared_ptr<ConsumerState>& consumer);
-  std::vector<std::weak_ptr<ConsumerState>> consumers() const;
+  void add(const std::shared_ptr<NodeConsumer>& consumer);
+  std::vector<std::weak_ptr<NodeConsumer>> consumers() const;
   void add_dependent(std::weak_ptr<NodeDependent> dependent);
   const std::shared_ptr<ThreadRegistry>& consumer_threads() const noexcept { return root_.consumer_threads_; }
   /// Whether the node runs in the test kit, where time passes only inside the executor's `wait`.
@@ -284,7 +303,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   std::shared_ptr<ThreadRegistry> consumer_threads_;
   /// Guards the fields below and the use of `entropy`. No other code is called while it is held.
   std::mutex mutex_;
-  std::vector<std::weak_ptr<ConsumerState>> consumers_;
+  std::vector<std::weak_ptr<NodeConsumer>> consumers_;
   std::vector<std::weak_ptr<NodeDependent>> dependents_;
   int file_uses_ = 0;
   std::condition_variable file_uses_changed_;
@@ -451,7 +470,7 @@ struct DeliveryState {
   std::atomic<OwnSettlement> own_settlement{OwnSettlement::none};
   /// See `detail::was_cancelled`.
   std::atomic<bool> is_cancelled{false};
-  /// A `LeaseKeeper` has watched the lease; see `has_outrun_lease`.
+  /// A `LeaseKeeper` has watched the lease, so it can be lost (S65).
   std::atomic<bool> is_kept{false};
   /// Whether an accessor of the `Delivery` was called; see `release_if_unread`.
   std::atomic<bool> is_read{false};
@@ -468,6 +487,11 @@ struct DeliveryState {
   SteadyTime deadline() const noexcept {
     const auto& at = group_lease == nullptr ? own_deadline_ns : group_lease->deadline_ns;
     return {at.load(std::memory_order_relaxed)};
+  }
+  /// A kept lease counts as lost a tenth of its length before its end, but at most 5 s before (S65).
+  SteadyTime loss_time() const noexcept {
+    const std::chrono::nanoseconds margin = std::min(lease_length / 10, Milliseconds(5'000));
+    return {deadline().ns - margin.count()};
   }
   void set_deadline(SteadyTime time) noexcept {
     auto& at = group_lease == nullptr ? own_deadline_ns : group_lease->deadline_ns;

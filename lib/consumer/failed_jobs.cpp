@@ -16,6 +16,7 @@
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/given_up.hpp"
+#include "api/queue/known_options.hpp"
 #include "api/queue/settle.hpp"
 #include "call/tasks.hpp"
 #include "consumer/crashing_jobs.hpp"

@@ -11,19 +11,12 @@ namespace peerq::detail {
 
 namespace {
 
-/// A lease counts as lost a tenth of its length before its end, but at most 5 s before (S65).
-constexpr auto margin_part = 10;
-constexpr auto margin_max = std::chrono::milliseconds(5'000);
 /// A failed extension is retried after this fraction of the lease.
 constexpr auto extend_retry_part = 8;
 /// Timers cannot be cancelled; this bounds how long one outlives its consumer.
 constexpr auto lease_timer_max = std::chrono::minutes(1);
 
 Milliseconds length_of(const Held& held) { return Access::state(held.delivery)->lease_length; }
-
-Milliseconds loss_margin(Milliseconds length) {
-  return std::min<Milliseconds>(length / margin_part, margin_max);
-}
 
 SteadyTime before(SteadyTime time, std::chrono::nanoseconds duration) { return {time.ns - duration.count()}; }
 
@@ -44,11 +37,6 @@ void replace_by_first_of_group(std::vector<HeldPtr>& due, const HeldSet& watched
 }
 
 }  // namespace
-
-bool has_outrun_lease(const DeliveryState& job) {
-  if (!job.is_kept.load(std::memory_order_relaxed)) return false;
-  return before(job.deadline(), loss_margin(job.lease_length)) <= job.queue->node->core().clock().steady();
-}
 
 LeaseKeeper::LeaseKeeper(Queue queue, bool extend, std::function<void(const HeldPtr&)> on_lost)
     : queue_(std::move(queue)), extend_(extend), on_lost_(std::move(on_lost)) {}
@@ -74,7 +62,7 @@ LeaseKeeper::Due LeaseKeeper::due_of(const Held& held) const {
   if (extend_ && !held.renewal().extending) {
     due.extend = std::max(before(deadline, length / 2), held.renewal().extend_after);
   }
-  if (!held.loss_reported) due.lose = before(deadline, loss_margin(length));
+  if (!held.loss_reported) due.lose = Access::state(held.delivery)->loss_time();
   return due;
 }
 

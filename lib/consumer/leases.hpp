@@ -13,11 +13,6 @@
 
 namespace peerq::detail {
 
-/// Whether the library has kept this lease, and now counts it as lost. A job that is released then has
-/// failed, or one that always takes too long would run for ever (S65).
-bool has_outrun_lease(const DeliveryState& job);
-inline constexpr const char* lost_lease_reason = "the lease was lost while the handler ran";
-
 /// **Thread** any.
 class LeaseKeeper : public std::enable_shared_from_this<LeaseKeeper> {
  public:

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/queue/drain.hpp"
+#include "api/queue/known_options.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/settle.hpp"
 #include "call/batches.hpp"

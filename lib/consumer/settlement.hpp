@@ -52,9 +52,6 @@ struct Settlement {
 void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
                     UniqueFunction<void(const Settlement&)> answer);
 
-/// `Queue::options` without blocking. Calls `answer` once, on any thread.
-void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer);
-
 /// Returns a copy of the handle. If `is_of_consumer` is set, closing does not wait for its asynchronous
 /// receives and settlements, or for those of its deliveries; the caller must have waited for them.
 Queue with_consumer_role(const Queue& queue, bool is_of_consumer = true);

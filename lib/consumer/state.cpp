@@ -116,11 +116,6 @@ void ConsumerState::end_failure_watch() {
   node_->core().environment().guard->run([this] { node::ExceptionGuard::untrack({&failure_watch_, 1}); });
 }
 
-void ConsumerState::begin_stop(SteadyTime until) {
-  if (futures_need_caller()) rule_out_pool(until);
-  pipeline_->stop();
-}
-
 /// A pool looks like an event loop until a second thread has run a task, and a loop does not wait for jobs.
 void ConsumerState::rule_out_pool(SteadyTime until) const {
   const bool is_in_handler = UserCode::count(key_, UserCode::Kind::handler) != 0;
@@ -224,7 +219,7 @@ void ConsumerState::join_threads(bool is_settled) {
 /// Every wait has the deadline, so none can deadlock. Stop callbacks run elsewhere, because they may block.
 Result<void> ConsumerState::stop_within(SteadyTime interrupt_at, SteadyTime deadline) {
   if (node_->is_stranded()) return errc::forked;
-  begin_stop(std::min(interrupt_at, deadline));
+  pipeline_->stop();
   pipeline_->interrupt_handlers_at(interrupt_at);
   if (!wait_for_handlers(deadline)) {
     if (std::string running = pipeline_->describe_running(); !running.empty())

@@ -8,33 +8,28 @@
 namespace peerq::detail {
 
 /// **Thread** any.
-class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
+class ConsumerState final : public NodeConsumer, public std::enable_shared_from_this<ConsumerState> {
  public:
   ConsumerState(const Queue& queue, ConsumerOptions options, std::shared_ptr<HandlerRunner> runner);
 
   void start();
-  /// Stops receiving and releases the messages that no handler has. It returns by `until`.
-  void begin_stop(SteadyTime until);
   /// See `Consumer::stop`; the handlers' tokens are stopped at `until`.
   void stop(SteadyTime until);
   Result<void> stop_within(SteadyTime interrupt_at, SteadyTime deadline);
   void stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer);
   Result<Drained> drain(const DrainOptions& options);
-  /// After `begin_stop`, for a node that is closing: waits until `until`, then releases the messages of the
-  /// handlers still running and waits for neither.
-  void end_handlers(SteadyTime until);
-  /// After `end_handlers`: waits until `until` for the last settlements and releases.
-  void end_requests(SteadyTime until);
   /// See `Consumer::~Consumer`.
   static void destroy(std::shared_ptr<ConsumerState> consumer);
 
   ConsumerStatistics statistics() const;
   Result<void> status() const;
-  /// Whether a thread of the consumer waits for a coroutine or future that may need the calling thread.
-  bool thread_needs_caller() const;
-  /// Whether it handles this queue with handlers that cannot run while the calling thread waits.
-  bool needs_caller_to_drain(QueueId queue) const;
   SteadyTime now() const noexcept { return node_->core().clock().steady(); }
+
+  void begin_stop() override { pipeline_->stop(); }
+  void end_handlers(SteadyTime until) override;
+  void end_requests(SteadyTime until) override;
+  bool thread_needs_caller() const override;
+  bool needs_caller_to_drain(QueueId queue) const override;
 
  private:
   void watch_for_failure();

@@ -77,10 +77,11 @@ function own_include(target, source_layer, target_layer) {
     finding(folder(FILENAME) " must not depend on " target)
 }
 
-# Within layer 5, nothing depends on the bridge, and only a new replica's first entries come from repair.
+# Within layer 5, nothing depends on the bridge, only the bridge on the consumer, and only a new replica's
+# first entries come from repair.
 function api_may_use(source, target) {
   if (folder(target) == source) return 1
-  if (folder(target) == "lib/consumer") return source != "lib/repair"
+  if (folder(target) == "lib/consumer") return source == "lib/bridge"
   if (folder(target) == "lib/repair") return source == "lib/api" && target == "lib/repair/new_epoch.hpp"
   return folder(target) != "lib/bridge"
 }

@@ -11,7 +11,7 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "api/queue/given_up.hpp"
+#include "api/queue/known_options.hpp"
 #include "call/in_memory.hpp"
 #include "call/reply_queues.hpp"
 #include "call/retries.hpp"

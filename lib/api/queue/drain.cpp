@@ -21,7 +21,6 @@
 #include "api/deadline.hpp"
 #include "call/completion.hpp"
 #include "call/retries.hpp"
-#include "consumer/state.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_counters.hpp"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "consumer/settlement.hpp"
+#include "api/queue/known_options.hpp"
 
 namespace peerq::detail {
 

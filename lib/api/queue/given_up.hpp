@@ -2,34 +2,13 @@
 // Logs the messages that a consumer gives up: those that it rejects, and those that fail on their last
 // attempt (S125). The answer to a settlement does not say where the message went, so the line comes first.
 
-#include <atomic>
-#include <cstdint>
 #include <memory>
-#include <mutex>
 #include <span>
 #include <string_view>
 
-#include "peerq/base/time.hpp"
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
-
-struct WaitingNacks;
-
-/// A queue's `max_receives` as it was last read. All copies of a handle share it. **Thread** any.
-struct KnownMaxReceives {
-  void set(std::uint32_t max_receives, SteadyTime now) noexcept {
-    value = max_receives;
-    read_at = now;
-  }
-
-  std::atomic<std::uint32_t> value = 0;
-  std::atomic<SteadyTime> read_at = SteadyTime();
-  /// Guards `waiting` and its contents.
-  std::mutex mutex;
-  /// The nacks that share the read in flight, which owns them.
-  std::weak_ptr<WaitingNacks> waiting;
-};
 
 void log_rejects(std::span<const Delivery> deliveries, std::string_view reason);
 void log_reject(const QueueHandle& queue, std::string_view receipt, std::string_view reason);

@@ -15,7 +15,6 @@
 #include "api/queue/given_up.hpp"
 #include "api/queue/outgoing.hpp"
 #include "call/inline.hpp"
-#include "consumer/leases.hpp"
 
 namespace peerq {
 
@@ -83,12 +82,13 @@ SettleAction extend_action(Milliseconds duration) {
   return {engine::Verb::extend, attempt, capped.count(), {}, detail::check_extend(duration)};
 }
 
-/// Whether the release of this job is a nack (S65). A stop costs no attempt, and Celery has its own rules.
+/// Whether the release of this job is a nack (S65), without which one that always takes too long would run
+/// for ever. A stop costs no attempt, and Celery has its own rules.
 bool counts_release(const DeliveryState& job) {
   detail::NodeState& node = *job.queue->node;
   if (node.is_stranded() || node.trusts_declarations() || job.queue->consumer_stop.stop_requested())
     return false;
-  return detail::has_outrun_lease(job);
+  return job.is_kept.load(std::memory_order_relaxed) && job.loss_time() <= node.core().clock().steady();
 }
 
 /// A batch of several messages may give back jobs that have not begun.

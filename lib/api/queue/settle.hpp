@@ -9,6 +9,8 @@
 
 namespace peerq::detail {
 
+inline constexpr const char* lost_lease_reason = "the lease was lost while the handler ran";
+
 /// Like `Queue::nack_async` with `RunOn::any_thread`, but logs no last attempt.
 void nack_quietly(const Queue& queue, std::span<const Delivery> deliveries, const NackOptions& options,
                   UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/queue/known_options.hpp"
 #include "api/queue/settle.hpp"
 #include "call/batches.hpp"
 #include "consumer/settlement.hpp"
@@ -44,7 +45,7 @@ bool ReceiveAhead::may_start(const Waiting& waiting, SteadyTime time) const {
   if (node().has_failed()) return false;
   if (!has_window()) return time < waiting.terms.until && !window_.is_overtaken(job, waiting.terms.mark);
   if (window_.adapts()) return window_.may_start(job, waiting.terms, time);
-  return !detail::has_outrun_lease(*detail::Access::state(job)) && !detail::was_cancelled(job);
+  return time < detail::Access::state(job)->loss_time() && !detail::was_cancelled(job);
 }
 
 SteadyTime ReceiveAhead::hold_end(SteadyTime arrived_at) const noexcept {

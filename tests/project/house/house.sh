@@ -81,6 +81,7 @@ test_layers() {
   layers_of 'layer 4 includes' 1 lib/remote/bad.cpp '#include "consumer/a.hpp"\n'
   layers_of 'lib/api must not depend on lib/bridge' 1 lib/api/bad.cpp '#include "bridge/a.hpp"\n'
   layers_of 'lib/consumer must not depend on lib/repair' 1 lib/consumer/bad.cpp '#include "repair/a.hpp"\n'
+  layers_of 'lib/api must not depend on lib/consumer' 1 lib/api/bad.cpp '#include "consumer/a.hpp"\n'
   layers_of 'lib/repair must not depend on lib/consumer' 1 lib/repair/bad.cpp '#include "consumer/a.hpp"\n'
   layers_of '.' 0 lib/bridge/sound.cpp '#include "consumer/a.hpp"\n#include "remote/a.hpp"\n'
   layers_of 'ports only' 1 lib/node/loop/bad.cpp '#include "adapters/storage/log.hpp"\n'
