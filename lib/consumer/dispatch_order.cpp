@@ -58,6 +58,11 @@ void DispatchOrder::finish(const Held& held) {
   if (group != groups_.end() && group->second.current.get() == &held) advance(group);
 }
 
+void DispatchOrder::finish_if_last(const Held& held) {
+  const auto group = group_of(held);
+  if (group != groups_.end() && group->second.waiting.empty()) groups_.erase(group);
+}
+
 std::vector<HeldPtr> DispatchOrder::drop_lease_of(const Held& held) {
   std::vector<HeldPtr> out;
   const auto at = group_of(held);
@@ -107,6 +112,7 @@ std::vector<HeldPtr> DispatchOrder::drop_ahead() {
   std::vector<HeldPtr> out;
   std::ranges::copy_if(ready_, std::back_inserter(out), is_received_ahead);
   std::erase_if(ready_, is_received_ahead);
+  for (const HeldPtr& held : out) finish(*held);
   return out;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// The order in which a consumer handles the messages that it holds: in order of arrival, and within a FIFO
+// The order in which a worker starts the messages that it holds: in order of arrival, and within a FIFO
 // group one at a time (S42).
 
 #include <cstddef>
@@ -34,6 +34,7 @@ struct Held {
 
   /// The lease that it shares with others of its group, or null.
   const GroupLease* group_lease() const noexcept { return Access::state(delivery)->group_lease.get(); }
+  bool is_running() const noexcept { return begun && !settled; }
   LeaseRenewal& renewal() noexcept { return shared_renewal == nullptr ? own_renewal : *shared_renewal; }
   const LeaseRenewal& renewal() const noexcept {
     return shared_renewal == nullptr ? own_renewal : *shared_renewal;
@@ -43,23 +44,27 @@ struct Held {
   /// The source of the handler's stop token. It has no state if the handler takes no token.
   std::stop_source stop{std::nostopstate};
 
-  // Guarded by the pipeline's mutex. None of these flags is ever reset.
+  // Guarded by the driver's mutex. None of these flags is ever reset.
   /// No other handler may run beside its own.
   bool runs_alone = false;
   /// A handler has taken it.
   bool begun = false;
-  /// It is being settled or released.
+  /// The window has been told how long its job took.
+  bool has_had_turn = false;
+  /// It is being settled or released, or was left to the program.
   bool settled = false;
   /// It is being deleted or rejected, and the next receive does not wait for that. Implies `begun`, `settled`
   /// and not `lost`.
   bool is_leaving = false;
   /// Its lease ended, or was about to, before it was `settled`.
   bool lost = false;
-  std::size_t pipeline_position = absent;
+  std::size_t driver_position = absent;
   /// Set if it was received ahead, unless the window is fixed.
   std::optional<AheadTerms> ahead;
   /// When its current stage began: the wait, its turn, or the settlement. Only for the window.
   SteadyTime since;
+  /// When the job of a loop counts as ended, after the program has settled or freed its message.
+  SteadyTime ends_at = SteadyTime::never();
 
   // Guarded by the lease keeper's mutex.
   std::size_t keeper_position = absent;
@@ -90,7 +95,7 @@ class HeldSet {
   std::vector<HeldPtr> messages_;
 };
 
-/// **Thread** one at a time: guarded by its consumer's mutex.
+/// **Thread** one at a time: guarded by its driver's mutex.
 class DispatchOrder {
  public:
   /// Adds a received message. Messages of one group must be added in their order, one lease after the other.
@@ -101,12 +106,14 @@ class DispatchOrder {
   const Held& next() const noexcept { return *ready_.front(); }
   /// The first ready message that is `Held::ahead`, or null.
   const Held* first_ahead() const noexcept;
-  /// Removes and returns all of those. They belong to no FIFO group.
+  /// Removes and returns all of those. Each has a lease of its own.
   std::vector<HeldPtr> drop_ahead();
   /// Returns the next message to handle and marks it as begun. Requires `ready() > 0`.
   HeldPtr take();
   /// The message was handled and settled, so the next one of its group becomes ready.
   void finish(const Held& held);
+  /// The same, if no later message of its group is held.
+  void finish_if_last(const Held& held);
   /// Removes and returns, in order, the messages that share the lease of `held` and have not begun.
   std::vector<HeldPtr> drop_lease_of(const Held& held);
   /// Removes a message of a standard queue if it has not begun and is not among the first `keep` ready ones.

@@ -54,6 +54,11 @@ void LeaseKeeper::forget(const HeldPtr& held) {
   watched_.erase(*held);
 }
 
+bool LeaseKeeper::watches(const Held& held) {
+  const std::lock_guard lock(mutex_);
+  return watched_.contains(held);
+}
+
 /// Under the lock.
 LeaseKeeper::Due LeaseKeeper::due_of(const Held& held) const {
   Due due;

@@ -23,6 +23,7 @@ class LeaseKeeper : public std::enable_shared_from_this<LeaseKeeper> {
   /// call nothing, so the caller may hold a lock.
   SteadyTime watch(const HeldPtr& held);
   void forget(const HeldPtr& held);
+  bool watches(const Held& held);
   /// Makes sure that the leases are checked no later than `at`.
   void arm(SteadyTime at);
 
@@ -45,7 +46,6 @@ class LeaseKeeper : public std::enable_shared_from_this<LeaseKeeper> {
 
   /// Guards the fields below, and the lease fields of `Held`.
   std::mutex mutex_;
-  /// The pipeline's messages that are not `Held::settled`.
   HeldSet watched_{&Held::keeper_position};
   /// The time of the earliest timer.
   SteadyTime armed_at_ = SteadyTime::never();

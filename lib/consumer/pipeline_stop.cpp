@@ -19,75 +19,75 @@ constexpr auto interrupt_patience = std::chrono::seconds(1);
 
 void ConsumerPipeline::stop(const Error& cause) {
   contain([&] {
-    HeldList unwanted;
-    std::stop_source cancellation(std::nostopstate);
-    bool was_running = false;
-    {
-      const std::lock_guard lock(mutex_);
-      was_running = !std::exchange(stopping_, true);
-      if (status_.code == errc::ok) status_ = cause;
-      unwanted = begin_release(order_.drop_waiting(0));
-      cancellation = intake_.take_cancellation();
-    }
+    Lock lock(mutex());
+    const bool was_running = !progress().is_stopping;
+    begin_stop(cause);
+    lock.unlock();
     if (was_running && cause.code != errc::ok) with_.errors->note_end(cause);
-    with_.threads->stop();
-    cancellation.request_stop();
-    announce_stop(with_.queue);
-    release_all(unwanted);
-    advance();
+    announce_stop(queue());
+    lock_and_advance();
   });
 }
 
 bool ConsumerPipeline::is_stopping() const {
-  const std::lock_guard lock(mutex_);
-  return stopping_;
+  const std::lock_guard lock(mutex());
+  return progress().is_stopping;
+}
+
+/// Under the lock.
+ConsumerActivity ConsumerPipeline::activity() const noexcept {
+  return {.handlers = progress().running,
+          .futures = futures_,
+          .executor_calls = executor_calls_,
+          .is_settled = progress().requests == 0 || progress().has_given_up,
+          .is_overdue = is_overdue_};
 }
 
 /// What `advance` does after `stop`. Unlocks.
-void ConsumerPipeline::advance_stop(std::unique_lock<std::mutex>& lock) {
-  const bool has_handlers = activity_.handlers > 0;
-  const bool awaits_requests = activity_.awaits_requests();
+void ConsumerPipeline::advance_stop(Lock& lock) {
+  const bool has_handlers = progress().running > 0;
+  const bool awaits_requests = activity().awaits_requests();
   const bool sets_timer = !has_handlers && awaits_requests && !std::exchange(has_request_timer_, true);
   std::vector<Task> tasks;
-  if (!has_handlers && activity_.executor_calls == 0 && !awaits_requests) tasks.swap(when_idle_);
-  HeldList deletes = hold_.take_deletes();
+  if (!has_handlers && executor_calls_ == 0 && !awaits_requests) tasks.swap(when_idle_);
+  std::optional<Requests> requests = plan();
   lock.unlock();
-  if (!deletes.empty()) contain([&] { send_deletes(std::move(deletes)); });
+  with_.threads->stop();
+  if (requests) submit(std::move(*requests));
   if (!has_handlers && with_.host != nullptr) with_.host->stop();
   ++changes_;
   changed_.notify_all();
   for (auto& task : tasks) run_on_callback_lane(node(), std::move(task));
   if (!sets_timer) return;
-  node().call_at(node().core().clock().steady() + limits::settlement_patience, [weak = weak_from_this()] {
+  node().call_at(now() + limits::settlement_patience, [weak = weak()] {
     if (const auto self = weak.lock()) self->abandon_requests();
   });
 }
 
 void ConsumerPipeline::abandon_requests() {
   contain([this] {
-    std::unique_lock lock(mutex_);
-    if (activity_.handlers > 0 || !activity_.awaits_requests()) return;
+    std::unique_lock lock(mutex());
+    if (progress().running > 0 || !activity().awaits_requests()) return;
     lock.unlock();
     with_.errors->report_last({errc::timeout,
                                "the consumer has stopped without an answer to its last requests; any message "
                                "that they did not settle is delivered again when its lease ends"});
     lock.lock();
-    activity_.is_overdue = true;
+    is_overdue_ = true;
     advance_stop(lock);
   });
 }
 
 void ConsumerPipeline::stop_after_failure() {
   stop(errc::node_failed);
-  if (!node().contain([this] { interrupt_in_background(running()); })) interrupt_handlers();
+  if (!node().contain([this] { interrupt(running()); })) interrupt_handlers();
 }
 
 /// The messages that are being handled.
 ConsumerPipeline::HeldList ConsumerPipeline::running() const {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(mutex());
   HeldList out;
-  std::copy_if(held_.begin(), held_.end(), std::back_inserter(out),
-               [](const HeldPtr& held) { return held->begun && !held->settled; });
+  std::ranges::copy_if(held(), std::back_inserter(out), &Held::is_running);
   return out;
 }
 
@@ -96,8 +96,8 @@ std::string ConsumerPipeline::describe_running() const {
   if (messages.empty()) return {};
   const std::string id = to_string(messages.front()->delivery.id());
   return messages.size() == 1
-             ? fmt::format("queue {}: the handler of message {} is still running", with_.queue.name(), id)
-             : fmt::format("queue {}: {} handlers are still running, one for message {}", with_.queue.name(),
+             ? fmt::format("queue {}: the handler of message {} is still running", queue().name(), id)
+             : fmt::format("queue {}: {} handlers are still running, one for message {}", queue().name(),
                            messages.size(), id);
 }
 
@@ -108,15 +108,15 @@ void ConsumerPipeline::warn_of_running(std::string_view consequence) const {
 
 void ConsumerPipeline::watch_interrupted() {
   {
-    const std::lock_guard lock(mutex_);
-    if (activity_.handlers == 0 || std::exchange(watching_, true)) return;
+    const std::lock_guard lock(mutex());
+    if (progress().running == 0 || std::exchange(watching_, true)) return;
   }
-  const auto check = [weak = weak_from_this()] {
+  const auto check = [weak = weak()] {
     const auto self = weak.lock();
     if (self == nullptr) return;
     self->warn_of_running("; the consumer cannot stop until its handlers obey their stop tokens or finish");
   };
-  node().call_at(node().core().clock().steady() + interrupt_patience, check);
+  node().call_at(now() + interrupt_patience, check);
 }
 
 void ConsumerPipeline::interrupt_handlers() {
@@ -125,48 +125,45 @@ void ConsumerPipeline::interrupt_handlers() {
   const UserCode scope(with_.key, UserCode::Kind::other);
   // Without a list of them, because a destructor calls this.
   const auto next = [this] {
-    const std::lock_guard lock(mutex_);
-    const auto found = std::ranges::find_if(held_, [](const HeldPtr& held) {
-      return held->begun && !held->settled && !held->stop.stop_requested();
-    });
-    return found != held_.end() ? *found : nullptr;
+    const std::lock_guard lock(mutex());
+    const auto found = std::ranges::find_if(
+        held(), [](const HeldPtr& job) { return job->is_running() && !job->stop.stop_requested(); });
+    return found != held().end() ? *found : nullptr;
   };
   while (const HeldPtr held = next()) held->stop.request_stop();
 }
 
-void ConsumerPipeline::interrupt_in_background(const HeldList& messages) {
+void ConsumerPipeline::interrupt(const HeldList& jobs) {
   if (!is_interruptible_) return;
-  for (const auto& held : messages) {
+  for (const auto& held : jobs) {
     request_stop_in_background(node(), with_.key, held->stop, creator_mask_, !with_.options.executor);
   }
 }
 
 void ConsumerPipeline::interrupt_handlers_at(SteadyTime at) {
   if (at == SteadyTime::never() || running().empty()) return;
-  const auto interrupt = [weak = weak_from_this()] {
+  const auto stop_tokens = [weak = weak()] {
     const auto self = weak.lock();
     if (self == nullptr) return;
     self->watch_interrupted();
-    self->interrupt_in_background(self->running());
+    self->interrupt(self->running());
   };
-  node().call_at(at, interrupt);
+  node().call_at(at, stop_tokens);
 }
 
 void ConsumerPipeline::abandon_handlers() {
   contain([this] {
     HeldList messages = running();
-    {
-      const std::lock_guard lock(mutex_);
-      std::erase_if(messages, [](const HeldPtr& held) { return held->settled; });
-      messages = begin_release(messages);
-    }
-    release_all(messages);
+    Lock lock(mutex());
+    std::erase_if(messages, [](const HeldPtr& held) { return held->settled; });
+    release(messages);
+    advance(lock);
   });
 }
 
 bool ConsumerPipeline::wait(SteadyTime until, const std::function<bool(const ConsumerActivity&)>& reached) {
-  std::unique_lock lock(mutex_);
-  const auto is_reached = [&] { return reached(activity_); };
+  std::unique_lock lock(mutex());
+  const auto is_reached = [&] { return reached(activity()); };
   while (node().is_simulated() && !is_reached()) {
     const std::uint32_t seen = changes_;
     lock.unlock();
@@ -178,21 +175,19 @@ bool ConsumerPipeline::wait(SteadyTime until, const std::function<bool(const Con
     changed_.wait(lock, is_reached);
     return true;
   }
-  const auto left = std::max(until - node().core().clock().steady(), std::chrono::nanoseconds(0));
+  const auto left = std::max(until - now(), std::chrono::nanoseconds(0));
   return changed_.wait_for(lock, left, is_reached);
 }
 
 void ConsumerPipeline::when_idle(Task task) {
-  {
-    const std::lock_guard lock(mutex_);
-    when_idle_.push_back(std::move(task));
-  }
-  advance();
+  Lock lock(mutex());
+  when_idle_.push_back(std::move(task));
+  advance(lock);
 }
 
 void ConsumerPipeline::drop_handler() {
   std::shared_ptr<HandlerRunner> runner;  // destroyed after the lock is released
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(mutex());
   runner.swap(runner_);
 }
 

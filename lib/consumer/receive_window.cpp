@@ -1,5 +1,9 @@
 #include "consumer/receive_window.hpp"
 
+#include <functional>
+#include <string>
+
+#include "api/queue/known_options.hpp"
 #include "consumer/crashing_jobs.hpp"
 
 namespace peerq::detail {
@@ -17,6 +21,8 @@ constexpr Milliseconds long_lease_min{1'000};
 constexpr std::chrono::seconds known_options_age_max{1};
 /// A crash may cost a waiting message its first attempt, and its second may still run beside other jobs.
 constexpr std::uint32_t spare_attempts_min = 3;
+/// Workers that take turns with each other can each get a few messages of one group in a row.
+constexpr std::size_t lone_group_run = 64;
 
 Duration moving_average(Duration average, Duration sample) { return average + (sample - average) / 8; }
 
@@ -30,18 +36,22 @@ ReceiveWindow::ReceiveWindow(const Queue& queue, std::optional<std::uint32_t> pr
     : queue_(Access::handle(queue)),
       overtakes_(queue_->node->overtakes()),
       prefetch_(prefetch),
-      keeps_no_order_(!queue_->fifo && queue_->deduplication_mode == DeduplicationMode::window) {}
+      keeps_no_order_(!queue_->fifo && queue_->deduplication_mode == DeduplicationMode::window),
+      known_{.max_receives = queue_->max_receives != nullptr ? queue_->max_receives->value.load() : 0},
+      is_suspended_(!prefetch || is_last_attempt(/*receive_count=*/1)) {}
 
 bool ReceiveWindow::suits_queue() const noexcept {
-  return keeps_no_order_ && has_long_leases_ && !known_.has_rate && !known_.limits_in_flight &&
-         !is_last_attempt(spare_attempts_min - 1);
+  return keeps_no_order_ && known_.as_of && has_long_leases_ && !known_.has_rate &&
+         !known_.limits_in_flight && !is_last_attempt(spare_attempts_min - 1);
 }
 
-void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> arrived,
-                                 bool holds_risk) noexcept {
+void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk,
+                                 SteadyTime now) noexcept {
   was_full_ = arrived.size() >= asked;
+  if (grown_ > 0 && (arrived.empty() || now >= last_turn_end_ + idle_time)) close();
   if (arrived.empty()) {
-    if (grown_ > 0) close();
+    last_group_.reset();
+    turns_left_ = 0;
     return;
   }
   std::size_t bytes = 0;
@@ -49,6 +59,7 @@ void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> ar
   for (const Delivery& delivery : arrived) {
     bytes += Access::state(delivery)->message.size();
     is_suspended_ = is_suspended_ || is_at_risk(delivery);
+    note_group(*Access::state(delivery));
   }
   message_bytes_ = std::max<std::size_t>(bytes / arrived.size(), 1);
   has_long_leases_ = has_long_lease(arrived.front());
@@ -56,6 +67,18 @@ void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> ar
   if (!is_suspended_) return;
   grown_ = 0;
   closed_mark_ = last_mark_;
+}
+
+void ReceiveWindow::note_group(const DeliveryState& message) noexcept {
+  const std::size_t group = message.group_id.empty() ? 0 : std::hash<std::string>()(message.group_id);
+  if (last_group_.value_or(group) != group) {
+    turns_level_ = turns_left_ > 0 ? std::min(turns_level_, message.priority) : message.priority;
+    turns_left_ = lone_group_run;
+    grown_ = 0;
+  } else if (turns_left_ > 0 && message.priority <= turns_level_) {
+    --turns_left_;
+  }
+  last_group_ = group;
 }
 
 /// Without a `prefetch`, any redelivery counts. The neighbours of a job that crashes its process would
@@ -66,14 +89,15 @@ bool ReceiveWindow::is_at_risk(const Delivery& delivery) const noexcept {
 }
 
 /// A receive cannot leave out last attempts, and the parts of a spread queue share no commit.
-bool ReceiveWindow::may_receive_with_delete(const Delivery& deleted) const noexcept {
-  return known_.max_receives == 0 && !known_.has_rate && !queue_->divides_limits && has_long_lease(deleted);
+bool ReceiveWindow::may_receive_with_delete(const Delivery& deleted, SteadyTime now) const noexcept {
+  return known_.as_of && now < *known_.as_of + known_options_age_max && known_.max_receives == 0 &&
+         !known_.has_rate && !queue_->divides_limits && has_long_lease(deleted);
 }
 
 bool ReceiveWindow::may_start(const Delivery& delivery, const AheadTerms& terms,
                               SteadyTime now) const noexcept {
-  return now < terms.until && terms.mark > closed_mark_ && suits_queue() &&
-         !is_overtaken(delivery, terms.mark);
+  if (terms.is_in_window && (terms.mark <= closed_mark_ || !may_grow())) return false;
+  return now < terms.until && !is_overtaken(delivery, terms.mark);
 }
 
 bool ReceiveWindow::is_overtaken(const Delivery& delivery, Overtakes::Mark since) const noexcept {
@@ -110,7 +134,7 @@ void ReceiveWindow::end_turn(SteadyTime began, SteadyTime now) noexcept {
 std::size_t ReceiveWindow::growth_limit() const noexcept {
   const Duration commit = std::clamp<Duration>(commit_time_, counted_commit_min, hold_max);
   const Duration pace = std::max(pace_.value_or(hold_max), Duration(1));
-  if (pace >= 2 * commit || !suits_queue()) return 0;
+  if (pace >= 2 * commit || !may_grow()) return 0;
   const auto jobs = std::min((2 * commit + pace - Duration(1)) / pace, planned_wait_max / pace);
   return std::min({static_cast<std::size_t>(jobs), size_max, bytes_max / message_bytes_});
 }
@@ -132,9 +156,9 @@ bool ReceiveWindow::begin_read(SteadyTime now) noexcept {
 }
 
 void ReceiveWindow::set_options(const QueueOptions& options) noexcept {
-  // While every attempt counted as the last, no message was a reason to suspend a fixed window.
-  if (prefetch_ && is_last_attempt(/*receive_count=*/1) && options.max_receives != 1) is_suspended_ = false;
-  known_ = {.max_receives = options.max_receives,
+  known_ = {.as_of = read_at_.value_or(SteadyTime()),
+            .max_receives = options.max_receives,
+            .has_weights = options.priority_mode == PriorityMode::weighted,
             .has_rate = options.rate != RateLimit() || options.group_rate != RateLimit(),
             .limits_in_flight = options.max_in_flight != 0 || options.max_in_flight_per_group != 0,
             .is_bounded = options.max_messages.has_value() || options.max_bytes.has_value(),

@@ -1,6 +1,6 @@
 #pragma once
-// Decides how many messages a consumer receives ahead of its handlers, and whether a delete may wait for a
-// batch (S126). `Consumer`, the loops of the C interface and Python's workers all ask this class.
+// Decides how many messages a worker receives ahead of its jobs, and whether a delete may wait for a
+// batch (S126).
 //
 // Receiving ahead saves commits, but no other worker can take those messages, and a crash costs each of them
 // an attempt. So the *window* is only as wide as the handlers get through in two commits, and it closes at
@@ -24,6 +24,8 @@ struct AheadTerms {
   Overtakes::Mark mark = 0;
   /// It must start before this time, or else return unseen.
   SteadyTime until;
+  /// If not, it came with the delete of a loop, and stays when the window closes.
+  bool is_in_window = true;
 };
 
 /// **Thread** one at a time.
@@ -31,6 +33,8 @@ class ReceiveWindow {
  public:
   /// The longest wait of a message for a handler, and of a delete for its batch.
   static constexpr Milliseconds hold_max{10};
+  /// The longest wait of a message that came with the delete of a loop.
+  static constexpr Milliseconds loop_hold_max{50};
   /// This much time without a message closes the window, so that the next burst goes to other workers too.
   static constexpr std::chrono::seconds idle_time{1};
   static constexpr std::size_t size_max = 256;
@@ -41,8 +45,6 @@ class ReceiveWindow {
 
   /// Whether the size follows the jobs. Only then does a message have `AheadTerms`.
   bool adapts() const noexcept { return !prefetch_ && keeps_no_order_; }
-  /// If not, no call needs a true time.
-  bool may_open() const noexcept { return keeps_no_order_ && prefetch_ != 0U; }
   /// How many messages may wait for a handler or be requested for that.
   std::size_t size() const noexcept {
     if (is_suspended_) return 0;
@@ -56,23 +58,25 @@ class ReceiveWindow {
 
   // Receiving
 
+  /// Whether the last receive got all that it asked for.
+  bool was_full() const noexcept { return was_full_; }
   /// Whether to receive although no handler is free. `room` is the unused part of the window.
   bool wants_refill(std::size_t room) const noexcept { return was_full_ && room > 0 && 2 * room >= size(); }
   /// Call it before a receive whose messages may have to wait.
   Overtakes::Mark begin_receive() noexcept { return last_mark_ = overtakes_.mark(); }
   /// `holds_risk`: an earlier message that `is_at_risk` is not settled yet.
-  void note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk) noexcept;
-  /// For a caller whose receives can wait for longer than `idle_time`. Call it before `note_receive`.
-  void close_if_idle(SteadyTime now) noexcept {
-    if (grown_ > 0 && now >= last_turn_end_ + idle_time) close();
-  }
+  void note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk,
+                    SteadyTime now) noexcept;
   /// Such a message may be crashing its process, or would not survive another's crash. It suspends the
   /// window, until an ordinary message arrives after it is settled.
   bool is_at_risk(const Delivery& delivery) const noexcept;
   bool is_suspended() const noexcept { return is_suspended_; }
   /// Whether a loop that waits for each delete may lease one message with it, and hold that without an
   /// extension until the loop comes back.
-  bool may_receive_with_delete(const Delivery& deleted) const noexcept;
+  bool may_receive_with_delete(const Delivery& deleted, SteadyTime now) const noexcept;
+  /// Whether the queue serves groups or levels in turn (S26, S29). A lease spends a turn, which an unseen
+  /// return does not give back, so the window then stays closed.
+  bool takes_turns() const noexcept { return known_.has_weights || turns_left_ > 0; }
 
   // Handling
 
@@ -103,21 +107,23 @@ class ReceiveWindow {
   /// Measures a commit. A receive cannot, because it may wait for a message.
   void note_delete(std::chrono::nanoseconds took) noexcept;
 
-  // The queue's options, which can change while a consumer runs. Until they are set, nothing is received
-  // ahead of a first attempt, and any attempt may be the last.
+  // The queue's options, which can change while a consumer runs. Until they are set, only a fixed
+  // window opens, and the limit on attempts is that of the queue's handle.
 
   bool needs_options() const noexcept { return prefetch_ ? *prefetch_ > 0 : adapts() && was_turn_quick_; }
   /// Whether the caller should now read them and call `set_options`; at most once a second.
   bool begin_read(SteadyTime now) noexcept;
   void set_options(const QueueOptions& options) noexcept;
-  void forget_options() noexcept { known_ = {}; }
   bool is_last_attempt(std::uint32_t receive_count) const noexcept {
     return known_.max_receives != 0 && receive_count >= known_.max_receives;
   }
 
  private:
   struct KnownOptions {
-    std::uint32_t max_receives = 1;
+    /// When their read began, unless none has ended.
+    std::optional<SteadyTime> as_of = {};
+    std::uint32_t max_receives = 0;
+    bool has_weights = false;
     /// A release refunds no token of a rate (S30).
     bool has_rate = false;
     bool limits_in_flight = false;
@@ -129,7 +135,9 @@ class ReceiveWindow {
   };
 
   bool suits_queue() const noexcept;
-  std::size_t adapted_size() const noexcept { return suits_queue() ? grown_ : 0; }
+  bool may_grow() const noexcept { return suits_queue() && !takes_turns(); }
+  std::size_t adapted_size() const noexcept { return may_grow() ? grown_ : 0; }
+  void note_group(const DeliveryState& message) noexcept;
   std::size_t growth_limit() const noexcept;
 
   const HandlePointer queue_;
@@ -142,10 +150,17 @@ class ReceiveWindow {
   std::optional<SteadyTime> read_at_;
 
   // Of the last receive.
-  bool is_suspended_ = true;
+  bool is_suspended_;
   bool was_full_ = false;
   bool has_long_leases_ = false;
   std::size_t message_bytes_ = 1;
+
+  /// The hash of the last message's group, unless the queue has since been found empty.
+  std::optional<std::size_t> last_group_;
+  /// After a change of group: how many more messages of one group show that no other has a backlog, and the
+  /// lowest level at which groups have changed. Messages of higher levels show nothing.
+  std::size_t turns_left_ = 0;
+  std::uint8_t turns_level_ = 0;
 
   std::size_t grown_ = 0;
   Overtakes::Mark last_mark_ = 0;

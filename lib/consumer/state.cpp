@@ -67,7 +67,7 @@ ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
       if (loop) threads_->post(std::move(loop));
     }
     pipeline_ = std::make_shared<ConsumerPipeline>(
-        PipelineDependencies{with_consumer_role(queue), std::move(options), key_, host_, threads_, errors_},
+        with_consumer_role(queue), PipelineDependencies{std::move(options), key_, host_, threads_, errors_},
         std::move(runner));
   } catch (...) {
     if (host_ != nullptr) host_->stop();
@@ -179,7 +179,7 @@ bool ConsumerState::wait_for_requests(SteadyTime until) {
   const std::size_t own = UserCode::count(key_, UserCode::Kind::executor);
   bool is_settled = false;
   const bool have_returned = pipeline_->wait(until, [own, &is_settled](const ConsumerActivity& activity) {
-    is_settled = activity.is_settled();
+    is_settled = activity.is_settled;
     return activity.executor_calls <= own;
   });
   return have_returned && is_settled;

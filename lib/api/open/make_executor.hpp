@@ -36,7 +36,7 @@ inline Result<std::shared_ptr<port::Executor>> make_executor(
     if (!threads) return std::move(threads).error();
     executor = node::make_guarded_executor(guard, std::move(*threads));
   }
-  guard->set_executor(executor);
+  guard->set_executor(executor, host != nullptr);
   return executor;
 }
 

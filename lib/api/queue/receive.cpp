@@ -193,7 +193,8 @@ void receive_later(const HandlePointer& queue, const ReceiveOptions& options,
 
 }  // namespace
 
-void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, ConsumerAnswer answer) {
+void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, bool may_wait_longer,
+                          const std::stop_token& second_stop, ConsumerAnswer answer) {
   const HandlePointer& handle = Access::handle(queue);
   auto request = handle->node->request_pool().take<ReceiveRequest>();
   if (Error refusal = fill_receive(*handle, options, false, *request); refusal != errc::ok) {
@@ -202,8 +203,11 @@ void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, Con
     };
     return handle->node->notify(std::move(refuse), RunOn::any_thread);
   }
-  request->may_wait_longer = true;
-  auto ended = [handle, answer = std::move(answer)](ReceiveRequest& finished) mutable {
+  request->may_wait_longer = may_wait_longer;
+  auto ended = [handle, second_stop, on_stop = cancel_on_stop(handle->node, request, second_stop),
+                answer = std::move(answer)](ReceiveRequest& finished) mutable {
+    on_stop.reset();
+    if (second_stop.stop_requested()) finished.pool = nullptr;  // as in `submit`
     auto result =
         unless_out_of_memory<Deliveries>([&] { return deliveries_of(finished, std::span(&handle, 1)); });
     answer(std::move(result), finished.cause == port::ErrorCause::corrupt_message);

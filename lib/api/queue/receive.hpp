@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <span>
+#include <stop_token>
 #include <vector>
 
 #include "api/node_state.hpp"
@@ -26,7 +27,8 @@ Result<std::vector<Delivery>> deliveries_of(node::ReceiveRequest& request,
 /// Gets the result of a receive, and whether its cause is `port::ErrorCause::corrupt_message`.
 using ConsumerAnswer = UniqueFunction<void(Result<std::vector<Delivery>>, bool)>;
 /// Like `Queue::receive_async` with `RunOn::any_thread`.
-/// An idle client may wait longer than `options.wait`.
-void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, ConsumerAnswer answer);
+/// With `may_wait_longer`, an idle client may wait longer than `options.wait`. `second_stop` cancels it too.
+void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, bool may_wait_longer,
+                          const std::stop_token& second_stop, ConsumerAnswer answer);
 
 }  // namespace peerq::detail

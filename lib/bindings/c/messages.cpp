@@ -8,7 +8,6 @@
 #include "api/queue/send_many.hpp"
 #include "api/queue/settle.hpp"
 #include "bindings/c/calls.hpp"
-#include "bindings/c/consumer_loop.hpp"
 #include "bindings/c/options.hpp"
 #include "bindings/c/records.hpp"
 #include "consumer/failed_jobs.hpp"
@@ -91,9 +90,20 @@ ReceiveFrom prepare_receive_from(peerq_queue* const* queues, const std::uint32_t
   // A short wait lets it find the messages that were received ahead.
   for (const WeightedQueue& one : from.queues) {
     if (!from.service->start_releases(one.queue).empty())
-      from.options.wait = std::max(from.options.wait, ReceiveAhead::brief_wait);
+      from.options.wait = std::max(from.options.wait, brief_wait);
   }
   return from;
+}
+
+/// Ends a receive with the items that `convert` makes of its result.
+template <class Received, class Convert>
+void complete_receive(CallState& call, Result<Received> received, const Convert& convert) {
+  // If the caller cancelled the call, it has ended already. So a stop comes from a close.
+  if (received.error() == errc::cancelled && call.stop_token().stop_requested()) received = errc::closed;
+  call.complete([&]() -> Result<Items> {
+    if (!received) return std::move(received).error();
+    return convert(std::move(*received));
+  });
 }
 
 /// Like the handlers of a `Consumer`, it only starts requests and timers, so it may run on any thread.
@@ -101,14 +111,14 @@ ReceiveFrom prepare_receive_from(peerq_queue* const* queues, const std::uint32_t
 template <class Keeper>
 auto receive_completion_of(SharedCall call, Keeper keeper) {
   return [call = std::move(call), keeper = std::move(keeper)](Result<std::vector<Delivery>> received) {
-    // If the caller cancelled the call, it has ended already. So a stop comes from a close.
-    if (received.error() == errc::cancelled && call->stop_token().stop_requested()) received = errc::closed;
-    call->complete([&] { return received_items(std::move(received), keeper); });
+    complete_receive(*call, std::move(received), [&keeper](std::vector<Delivery>&& deliveries) {
+      return received_items(std::move(deliveries), keeper);
+    });
   };
 }
 
 Result<std::vector<Delivery>> run_receive(const QueueHandle& from, const Receive& receive) {
-  from.service->release_ahead(from.queue, ReceiveAhead::brief_wait);
+  from.service->release_ahead(from.queue, brief_wait);
   return from.queue.receive(receive.options);
 }
 
@@ -151,43 +161,38 @@ class ReceiveOutputs {
   peerq_call** call_;
 };
 
-/// `window` is that of a worker.
-ConsumerLoop::Parts loop_parts(const QueueHandle& of, const ReceiveOptions& options,
-                               const std::optional<WindowOptions>& window) {
-  OpenService& service = *of.service;
-  auto shared = window ? service.receive_ahead(of, *window) : nullptr;
-  if (shared != nullptr && !shared->has_window()) shared.reset();
-  return {.isolation = service.isolation_of(of.queue),
-          .own = service.receive_ahead(of, {.prefetch = 0, .visibility_timeout = options.visibility_timeout}),
-          .window = std::move(shared)};
-}
-
 struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
-  ConsumerHandle(const QueueHandle& of, const ReceiveOptions& options,
-                 const std::optional<WindowOptions>& window, bool may_wait_longer)
+  ConsumerHandle(const QueueHandle& of, const WorkerKey& key, const detail::LoopOptions& options)
       : service(of.service),
-        keeper(of.keeper),
-        loop(std::make_shared<ConsumerLoop>(of.queue, options, loop_parts(of, options, window),
-                                            may_wait_longer)) {}
+        worker(service->worker_of(of.queue, key)),
+        loop(std::make_shared<detail::JobLoop>(options)) {}
   ~ConsumerHandle() {
     guarded(nullptr, [this] {
-      loop->stop();
-      if (may_block) loop->await_flush(CallState::Clock::now() + ReceiveAhead::brief_wait);
+      worker->end_loop(*loop);
+      if (may_block) worker->await_flush(CallState::Clock::now() + brief_wait);
     });
   }
 
   void start_next(const SharedCall& call) {
-    auto next = [of = loop, call, answer = receive_completion_of(call, keeper)]() mutable {
-      of->next(call->stop_token(), std::move(answer));
-    };
-    if (has_begun.exchange(true)) return next();
-    // An earlier loop may still hold a message, or be releasing it.
-    service->release_ahead_then(loop->queue(), std::move(next), loop->window());
+    if (has_begun.exchange(true)) return ask(*worker, loop, call);
+    // Another worker may still hold a message, or be releasing it.
+    service->release_ahead_then(
+        worker->queue(), [of = worker, asking = loop, call] { ask(*of, asking, call); }, worker.get());
+  }
+
+  static void ask(detail::LoopWorker& of, const detail::LoopPtr& asking, const SharedCall& call) {
+    of.next(asking, call->stop_token(), [call](Result<detail::LoopJob> job) {
+      complete_receive(*call, std::move(job), [](detail::LoopJob&& taken) {
+        Items items;
+        if (taken.held != nullptr) items.list.emplace_back().lease.emplace(std::move(taken));
+        return items;
+      });
+    });
   }
 
   const SharedService service;
-  const std::shared_ptr<detail::LeaseKeeper> keeper;
-  const std::shared_ptr<ConsumerLoop> loop;
+  const SharedWorker worker;
+  const detail::LoopPtr loop;
   std::atomic<bool> has_begun{false};
   /// The last `peerq_consumer_next` was allowed to wait, so the loop does not run on an event loop.
   std::atomic<bool> may_block{false};
@@ -201,11 +206,14 @@ void ack_in_loop(peerq_consumer* consumer, peerq_message* message, bool may_wait
   if (received.service != of.service)
     refuse_argument("message", "belongs to another service than the consumer");
   // `QuickCall` refuses a negative wait.
-  if (may_wait && wait_ms >= 0 && of.loop->erase_later(received.lease.delivery()))
+  if (may_wait && wait_ms >= 0 && of.worker->erase_later(of.loop, received.lease.delivery()))
     return received.lease.stop_keeping();
   QuickCall quick(of.service, CallState::Kind::settlement, wait_ms);
   received.lease.stop_keeping();
-  of.loop->erase(received.lease.delivery(), single_completion_of(quick.handle().state));
+  auto answer = [complete = single_completion_of(quick.handle().state)](const Error& error) {
+    complete(Result<void>(error));
+  };
+  of.worker->erase(of.loop, received.lease.delivery(), std::move(answer));
   quick.finish(pending);
 }
 
@@ -625,20 +633,22 @@ int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_c
   return returning(consumer, "consumer", error, [&] {
     const auto& from = use_handle<QueueHandle>(queue, "queue");
     OptionReader in(options);
-    ReceiveOptions receiving;
-    in.duration("wait", receiving.wait);
-    in.duration("visibility_timeout", receiving.visibility_timeout);
-    bool may_wait_longer = false;
-    in.flag("may_wait_longer", may_wait_longer);
-    bool is_worker = false;
-    in.flag("worker", is_worker);
-    WindowOptions ahead{.prefetch = {}, .visibility_timeout = receiving.visibility_timeout};
+    detail::LoopOptions loop;
+    in.duration("wait", loop.wait);
+    in.flag("may_wait_longer", loop.may_wait_longer);
+    in.flag("worker", loop.is_worker);
+    WorkerKey key{.queue = detail::Access::handle(from.queue)->id, .options = {}};
+    in.duration("visibility_timeout", key.options.visibility_timeout);
+    in.flag("isolate_last_attempts", key.options.isolate_last_attempts);
     if (const auto prefetch = in.number("prefetch", 0, limits::receive_messages_max))
-      ahead.prefetch = static_cast<std::uint32_t>(*prefetch);
+      key.options.prefetch = static_cast<std::uint32_t>(*prefetch);
+    key.process = in.number("process", 0, UINT64_MAX).value_or(0);
     in.finish("a consumer");
-    if (ahead.prefetch && !is_worker) refuse(errc::invalid_argument, "prefetch needs the option worker");
-    const auto window = is_worker ? std::optional(ahead) : std::nullopt;
-    return std::make_unique<ConsumerHandle>(from, receiving, window, may_wait_longer);
+    if (!loop.is_worker) {
+      if (key.options.prefetch) refuse(errc::invalid_argument, "prefetch needs the option worker");
+      key.options.prefetch = 0;
+    }
+    return std::make_unique<ConsumerHandle>(from, key, loop);
   });
 }
 
@@ -647,7 +657,7 @@ int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const
   return guarded(error, [&] {
     const ReceiveOutputs outputs(message, body, size, call);
     auto& from = use_handle<ConsumerHandle>(consumer, "consumer");
-    const bool may_end_at_once = from.loop->window() != nullptr;
+    const bool may_end_at_once = from.loop->options.is_worker;
     QuickCall quick(from.service, CallState::Kind::receive, wait_ms, may_end_at_once);
     from.may_block = wait_ms > 0;
     from.start_next(quick.handle().state);
@@ -670,8 +680,8 @@ int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** cal
     auto& pending = output(call, "call");
     const auto& of = use_handle<ConsumerHandle>(consumer, "consumer");
     QuickCall quick(of.service, CallState::Kind::settlement, wait_ms);
-    of.loop->flush();
-    of.loop->after_flush([state = quick.handle().state] { state->complete([] { return Items(); }); });
+    of.worker->flush(/*keeps_lone=*/false);
+    of.worker->after_flush([state = quick.handle().state] { state->complete([] { return Items(); }); });
     quick.finish(pending);
   });
 }

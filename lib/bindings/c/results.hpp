@@ -17,6 +17,8 @@ class Lease {
  public:
   /// `keeper` may be null.
   Lease(Delivery delivery, std::shared_ptr<detail::LeaseKeeper> keeper);
+  explicit Lease(detail::LoopJob job)
+      : delivery_(job.held->delivery), keeper_(std::move(job.leases)), held_(std::move(job.held)) {}
   Lease(Lease&&) noexcept = default;
   Lease& operator=(Lease&&) = delete;
   ~Lease() { stop_keeping(); }

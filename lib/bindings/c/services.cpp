@@ -8,9 +8,7 @@
 #include <cstdlib>
 
 #include "bindings/c/calls.hpp"
-#include "bindings/c/loop_isolation.hpp"
 #include "bindings/c/options.hpp"
-#include "bindings/c/receive_ahead.hpp"
 #include "peerq/client.hpp"
 #include "peerq/cluster_credentials.hpp"
 #include "peerq/detail/declaration_support.hpp"
@@ -179,66 +177,53 @@ void OpenService::add_awaited_call(const SharedCall& call) {
   awaited_calls_.push_back(call);
 }
 
-std::shared_ptr<LoopIsolation> OpenService::isolation_of(const Queue& queue) {
-  const std::lock_guard lock(loops_mutex_);
-  std::erase_if(isolations_, [](const auto& entry) { return entry.second.expired(); });
-  std::weak_ptr<LoopIsolation>& known = isolations_[detail::Access::handle(queue)->id];
-  auto isolation = known.lock();
-  if (isolation == nullptr) known = isolation = std::make_shared<LoopIsolation>();
-  return isolation;
-}
-
-std::shared_ptr<ReceiveAhead> OpenService::receive_ahead(const QueueHandle& queue,
-                                                         const WindowOptions& options) {
-  auto made = std::make_shared<ReceiveAhead>(queue.queue, options, queue.keeper);
-  const QueueId id = detail::Access::handle(queue.queue)->id;
-  const std::lock_guard lock(loops_mutex_);
-  std::erase_if(holders_, [](const auto& entry) { return entry.second.expired(); });
-  for (const auto& [known_id, weak] : holders_) {
-    auto known = known_id == id && made->has_window() ? weak.lock() : nullptr;
-    if (known != nullptr && known->options() == options) return known;
+SharedWorker OpenService::worker_of(const Queue& queue, const WorkerKey& key) {
+  const std::lock_guard lock(workers_mutex_);
+  std::erase_if(workers_, [](const auto& entry) { return entry.second.expired(); });
+  for (const auto& [known_key, weak] : workers_) {
+    if (SharedWorker known = known_key == key ? weak.lock() : nullptr) return known;
   }
-  holders_.emplace_back(id, made);
+  auto made = std::make_shared<detail::LoopWorker>(queue, key.options);
+  workers_.emplace_back(key, made);
   return made;
 }
 
 /// Without a queue, it returns those of all.
-std::vector<std::shared_ptr<ReceiveAhead>> OpenService::holders_of(std::optional<QueueId> queue) {
-  std::vector<std::shared_ptr<ReceiveAhead>> found;
-  const std::lock_guard lock(loops_mutex_);
-  for (const auto& [id, weak] : holders_) {
-    if (queue && id != *queue) continue;
-    if (auto holder = weak.lock()) found.push_back(std::move(holder));
+std::vector<SharedWorker> OpenService::workers_of(std::optional<QueueId> queue) {
+  std::vector<SharedWorker> found;
+  const std::lock_guard lock(workers_mutex_);
+  for (const auto& [key, weak] : workers_) {
+    if (queue && key.queue != *queue) continue;
+    if (auto worker = weak.lock()) found.push_back(std::move(worker));
   }
   return found;
 }
 
-std::vector<std::shared_ptr<ReceiveAhead>> OpenService::start_releases(const Queue& queue,
-                                                                       const ReceiveAhead* spared) {
-  std::vector<std::shared_ptr<ReceiveAhead>> releasing;
-  for (const auto& holder : holders_of(detail::Access::handle(queue)->id)) {
-    if (holder.get() != spared && holder->flush()) releasing.push_back(holder);
+std::vector<SharedWorker> OpenService::start_releases(const Queue& queue, const detail::LoopWorker* spared) {
+  std::vector<SharedWorker> releasing;
+  for (const auto& worker : workers_of(detail::Access::handle(queue)->id)) {
+    if (worker.get() != spared && worker->flush()) releasing.push_back(worker);
   }
   return releasing;
 }
 
-void OpenService::release_ahead_then(const Queue& queue, Task receive, const ReceiveAhead* spared) {
+void OpenService::release_ahead_then(const Queue& queue, Task receive, const detail::LoopWorker* spared) {
   const auto releasing = start_releases(queue, spared);
   if (releasing.empty()) return receive();
   const auto delayed = std::make_shared<DelayedReceive>(releasing.size(), std::move(receive));
-  for (const auto& holder : releasing) holder->after_flush([delayed] { delayed->note_release(); });
+  for (const auto& worker : releasing) worker->after_flush([delayed] { delayed->note_release(); });
   const auto give_up = [weak = std::weak_ptr<DelayedReceive>(delayed)] {
     if (const auto waiting = weak.lock()) waiting->start();
   };
   detail::NodeState& node = *detail::Access::handle(queue)->node;
-  node.call_at(node.core().clock().steady() + ReceiveAhead::brief_wait, give_up);
+  node.call_at(node.core().clock().steady() + brief_wait, give_up);
 }
 
 void OpenService::release_ahead(const Queue& queue, Milliseconds patience) {
   const auto releasing = start_releases(queue);
   if (releasing.empty()) return;
   const auto deadline = CallState::Clock::now() + patience;
-  for (const auto& holder : releasing) holder->await_flush(deadline);
+  for (const auto& worker : releasing) worker->await_flush(deadline);
 }
 
 /// Returns false if a settlement that was neither stopped nor cancelled got no answer.
@@ -267,10 +252,10 @@ Result<void> OpenService::close(Milliseconds timeout) {
   if (detail::Access::state(*queues_)->is_stranded()) return errc::forked;  // No open call could be stopped.
   const std::lock_guard lock(closing_);
   const auto deadline = CallState::Clock::now() + timeout;
-  const auto holders = holders_of(std::nullopt);
-  for (const auto& holder : holders) holder->stop();
+  const auto workers = workers_of(std::nullopt);
+  for (const auto& worker : workers) worker->stop();
   const bool are_answered = await_calls(deadline - timeout / 4);
-  for (const auto& holder : holders) holder->await_flush(deadline - timeout / 4);
+  for (const auto& worker : workers) worker->await_flush(deadline - timeout / 4);
   const auto left = std::chrono::ceil<Milliseconds>(deadline - CallState::Clock::now());
   auto closed = queues_->close(std::max(left, timeout / 4));
   log_.reset();

@@ -2,7 +2,7 @@
 // The handles of an open service and of its queues and topics.
 
 #include <chrono>
-#include <map>
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -12,7 +12,7 @@
 
 #include "bindings/c/handles.hpp"
 #include "bindings/c/log.hpp"
-#include "consumer/leases.hpp"
+#include "consumer/loop_worker.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "peerq/topic.hpp"
@@ -20,10 +20,21 @@
 namespace peerq::c {
 
 class CallState;
-class LoopIsolation;
-class ReceiveAhead;
-struct QueueHandle;
-struct WindowOptions;
+using SharedWorker = std::shared_ptr<detail::LoopWorker>;
+
+/// How long an interruptible call waits for a worker's flush. It stays below what a user notices after
+/// Ctrl-C.
+inline constexpr Milliseconds brief_wait{100};
+
+/// The loops of one service are one worker if these are equal.
+struct WorkerKey {
+  QueueId queue;
+  detail::WorkerOptions options;
+  /// The process that runs the jobs, if that is another one.
+  std::uint64_t process = 0;
+
+  friend bool operator==(const WorkerKey&, const WorkerKey&) = default;
+};
 
 using NodeOrClient = std::variant<std::shared_ptr<Node>, std::shared_ptr<Client>>;
 
@@ -47,22 +58,19 @@ class OpenService {
   /// Notes a call that the node or client does not wait for, so that `close` does: a backup, or a receive or
   /// settlement, which uses a consumer's handle.
   void add_awaited_call(const std::shared_ptr<CallState>& call);
-  /// What all loops of this queue share.
-  std::shared_ptr<LoopIsolation> isolation_of(const Queue& queue);
-  /// Returns one that `release_ahead` and `close` find. One with a window is shared, and any other is new.
-  std::shared_ptr<ReceiveAhead> receive_ahead(const QueueHandle& queue, const WindowOptions& options);
+  /// Returns one that `release_ahead` and `close` find.
+  SharedWorker worker_of(const Queue& queue, const WorkerKey& key);
   /// Releases the messages of `queue` that were received ahead, and waits up to `patience` for that. Call it
   /// before an operation that would otherwise miss them.
   void release_ahead(const Queue& queue, Milliseconds patience);
   /// Like `release_ahead`, but does not block. `receive` runs once, on any thread, when the releases have
-  /// ended or after `ReceiveAhead::brief_wait`. It must not own the service. `spared` keeps its messages.
-  void release_ahead_then(const Queue& queue, Task receive, const ReceiveAhead* spared = nullptr);
-  /// Only starts those releases. Returns the holders that have one in flight.
-  std::vector<std::shared_ptr<ReceiveAhead>> start_releases(const Queue& queue,
-                                                            const ReceiveAhead* spared = nullptr);
+  /// ended or after `brief_wait`. It must not own the service. `spared` keeps its messages.
+  void release_ahead_then(const Queue& queue, Task receive, const detail::LoopWorker* spared = nullptr);
+  /// Only starts those releases. Returns the workers that have one in flight.
+  std::vector<SharedWorker> start_releases(const Queue& queue, const detail::LoopWorker* spared = nullptr);
 
  private:
-  std::vector<std::shared_ptr<ReceiveAhead>> holders_of(std::optional<QueueId> queue);
+  std::vector<SharedWorker> workers_of(std::optional<QueueId> queue);
   bool await_calls(std::chrono::steady_clock::time_point deadline);
 
   const NodeOrClient node_or_client_;
@@ -72,9 +80,8 @@ class OpenService {
   std::mutex closing_;
   std::mutex awaited_calls_mutex_;
   std::vector<std::weak_ptr<CallState>> awaited_calls_;
-  std::mutex loops_mutex_;
-  std::vector<std::pair<QueueId, std::weak_ptr<ReceiveAhead>>> holders_;
-  std::map<QueueId, std::weak_ptr<LoopIsolation>> isolations_;
+  std::mutex workers_mutex_;
+  std::vector<std::pair<WorkerKey, std::weak_ptr<detail::LoopWorker>>> workers_;
 };
 
 using SharedService = std::shared_ptr<OpenService>;

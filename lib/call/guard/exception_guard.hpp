@@ -44,7 +44,12 @@ class ExceptionGuard {
   ExceptionGuard& operator=(const ExceptionGuard&) = delete;
 
   /// Sets the executor on which callers wait and completion handlers run. Call it before `run`.
-  void set_executor(std::weak_ptr<port::Executor> executor) noexcept { executor_ = std::move(executor); }
+  void set_executor(std::weak_ptr<port::Executor> executor, bool is_hosted = false) noexcept {
+    executor_ = std::move(executor);
+    is_hosted_ = is_hosted;
+  }
+  /// Whether that executor runs on the application's threads.
+  bool is_hosted() const noexcept { return is_hosted_; }
   /// Shared by all executors of this guard.
   port::HostClosing& host_closing() noexcept { return host_closing_; }
 
@@ -180,6 +185,7 @@ class ExceptionGuard {
   const std::shared_ptr<Observer> observer_;
   std::weak_ptr<port::Executor> executor_;
   port::HostClosing host_closing_;
+  bool is_hosted_ = false;
   /// The low bits count the scopes that are inside the guard, and the top bit is `failed`.
   std::atomic<std::uint32_t> state_{0};
   /// The text that describes the exception. It does not change once `failed` is set.

@@ -182,7 +182,7 @@ TEST_CASE("S126 a window covers the commit of its refill, but its last job has t
   Backlog rig(1);
   detail::ReceiveWindow window(rig.jobs, std::nullopt);
   window.set_options({});
-  window.note_receive(1, rig.jobs.receive().value(), /*holds_risk=*/false);
+  window.note_receive(1, rig.jobs.receive().value(), /*holds_risk=*/false, rig.now());
   window.note_delete(commit);
   for (int job = 0; job < 20; ++job) window.end_turn(rig.now() + job * 1ms, rig.now() + (job + 1) * 1ms);
   CHECK(window.size() == size);

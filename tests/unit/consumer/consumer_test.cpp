@@ -49,7 +49,7 @@ TEST_CASE("S65 a group's new lease is extended although it has the address of a 
 TEST_CASE("a message leaves one set of held messages and stays in the other") {
   detail::GroupLease lease;
   const std::vector messages{held_under(lease), held_under(lease), held_under(lease)};
-  detail::HeldSet held(&detail::Held::pipeline_position);
+  detail::HeldSet held(&detail::Held::driver_position);
   detail::HeldSet watched(&detail::Held::keeper_position);
   for (const auto& message : messages) {
     held.insert(message);

@@ -298,7 +298,7 @@ class Queue(QueueManagement):
     receive_batch_async = awaitable(_receive_batch)
 
     def consume(self, *, visibility_timeout: Duration | None = None,
-                idle_timeout: Duration | None = None) -> Consumer:
+                idle_timeout: Duration | None = None, isolate_last_attempts: bool = True) -> Consumer:
         """Returns an iterator of messages, whose leases are kept alive until they are settled or dropped.
 
         It ends after `Consumer.stop` or `Service.close`, and waits out outages. With `idle_timeout`, it also
@@ -307,13 +307,16 @@ class Queue(QueueManagement):
         The loop settles no message by itself. To help find a forgotten one, it logs one warning if an
         unsettled message is garbage-collected or remains at exit. It also warns if the loop has left messages
         unsettled, and none of them is settled for 5 to 10 s.
+
+        `isolate_last_attempts` is as in `work`, for the loops that run on several threads or tasks.
         """
-        return Consumer(self, idle_timeout, is_worker=False, visibility_timeout=visibility_timeout)
+        return Consumer(self, idle_timeout, is_worker=False, visibility_timeout=visibility_timeout,
+                        isolate_last_attempts=isolate_last_attempts)
 
     def work(self, handler: Callable[[Message], object], *, concurrency: int = 1,
              timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,
              idle_timeout: Duration | None = None, stop: threading.Event | None = None,
-             prefetch: int | None = None) -> None:
+             prefetch: int | None = None, isolate_last_attempts: bool = True) -> None:
         """Calls `handler` for each message, on up to `concurrency` threads.
 
         The message is deleted when the handler returns. It is retried if the handler raises, returns False or
@@ -324,7 +327,10 @@ class Queue(QueueManagement):
 
         While jobs are quick, the worker receives messages ahead and deletes them in batches. `prefetch`, 0 to
         1,000, fixes the number of those messages instead; with 0, each delete is durable before its thread's
-        next job. Nothing is prefetched from a FIFO queue or in a unique mode.
+        next job.
+
+        A last attempt that may follow a crash runs alone, and so does a job whose leases keep expiring. Set
+        `isolate_last_attempts` to False if handlers wait for each other.
 
         The worker stops when `stop` is set, the service is closed, or there was no job for `idle_timeout`;
         in the main thread also at SIGTERM and Ctrl-C. Running jobs then have `grace` to finish.
@@ -348,12 +354,13 @@ class Queue(QueueManagement):
         """
         from ._worker.worker import LocalWorker, Settings
 
-        LocalWorker(self, handler, Settings(concurrency, timeout, grace, idle_timeout, prefetch), stop).run()
+        settings = Settings(concurrency, timeout, grace, idle_timeout, prefetch, isolate_last_attempts)
+        LocalWorker(self, handler, settings, stop).run()
 
     async def work_async(self, handler: Callable[[Message], object], *, concurrency: int = 1,
                          timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,
                          idle_timeout: Duration | None = None, stop: asyncio.Event | None = None,
-                         prefetch: int | None = None) -> None:
+                         prefetch: int | None = None, isolate_last_attempts: bool = True) -> None:
         """Like `work`, with a task for each job, which is cancelled after `timeout` or `grace`.
 
         Cancelling this call stops the worker without a grace period. `asyncio.run` waits for a job that
@@ -362,7 +369,7 @@ class Queue(QueueManagement):
         from ._worker.task_worker import TaskWorker
         from ._worker.worker import Settings
 
-        settings = Settings(concurrency, timeout, grace, idle_timeout, prefetch)
+        settings = Settings(concurrency, timeout, grace, idle_timeout, prefetch, isolate_last_attempts)
         await TaskWorker(self, handler, settings, stop).run()
 
     def settle(self, receipt: str,

@@ -1,8 +1,9 @@
 """`Queue.work`, and what it shares with `work_async` and `python -m peerq work`.
 
 A worker has up to `concurrency` slots. Each is a consumer loop that takes one message, runs its job and
-settles it. The library gives the loops a common window, through which they receive ahead and delete in
-batches. The caller's thread or task runs no job: it watches timeouts, cancellations and the grace period.
+settles it. The library drives the loops as one worker: it receives ahead, deletes in batches, and runs a job
+alone that may crash the process. The caller's thread or task runs no job: it watches timeouts, cancellations
+and the grace period.
 """
 
 from __future__ import annotations
@@ -42,7 +43,8 @@ class Settings:
     """The checked arguments of a worker. `timeout` and `grace` are in seconds."""
 
     def __init__(self, concurrency: int, timeout: Duration | None, grace: Duration,
-                 idle_timeout: Duration | None = None, prefetch: int | None = None) -> None:
+                 idle_timeout: Duration | None = None, prefetch: int | None = None,
+                 isolate_last_attempts: bool = True) -> None:
         check_count(concurrency, "concurrency")
         if prefetch is not None and (isinstance(prefetch, bool) or not isinstance(prefetch, int)):
             raise TypeError(f"prefetch must be an int or None, not {type(prefetch).__name__}")
@@ -50,6 +52,7 @@ class Settings:
             raise InvalidArgument(f"prefetch must be 0 to {_PREFETCH_MAX}, but is {prefetch}")
         self.concurrency = concurrency
         self.prefetch = prefetch
+        self.isolate_last_attempts = isolate_last_attempts
         self.timeout = math.inf if timeout is None else duration_seconds(timeout, "timeout")
         if self.timeout == 0:
             raise InvalidArgument("timeout must be more than 0; leave it out for no limit")
@@ -91,10 +94,12 @@ def log_if_given_up(queue: QueueManagement, job: Job) -> None:
 class Worker(abc.ABC):
     """Keeps track of slots and jobs. Any thread and any signal handler may call the public methods."""
 
-    def __init__(self, queue: QueueManagement, settings: Settings) -> None:
+    def __init__(self, queue: QueueManagement, settings: Settings, process: int | None = None) -> None:
+        """`process` runs the jobs, if that is not this one."""
         self._queue = queue
         self._settings = settings
-        self._consumer = Consumer(queue, settings.idle_timeout, is_worker=True, prefetch=settings.prefetch)
+        self._consumer = Consumer(queue, settings.idle_timeout, is_worker=True, prefetch=settings.prefetch,
+                                  isolate_last_attempts=settings.isolate_last_attempts, process=process)
         self._job_numbers = itertools.count()
         # Guards changes of `_slots`.
         self._lock = threading.Lock()
@@ -285,8 +290,8 @@ class Worker(abc.ABC):
 class ThreadWorker(Worker):
     """A worker whose slots are threads."""
 
-    def __init__(self, queue: QueueManagement, settings: Settings) -> None:
-        super().__init__(queue, settings)
+    def __init__(self, queue: QueueManagement, settings: Settings, process: int | None = None) -> None:
+        super().__init__(queue, settings, process)
         self._wakeups: SimpleQueue[None] = SimpleQueue()
         # Ends the pause of free slots, so that `work` returns as soon as the last job is done.
         self._slot_ended = threading.Condition()

@@ -1,0 +1,278 @@
+#include "consumer/loop_worker.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "api/deadline.hpp"
+#include "api/queue/settle.hpp"
+#include "consumer/failed_jobs.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+/// How often a call that has no receive looks at its stop token, its deadline and the other loops' jobs.
+constexpr Milliseconds taker_poll{50};
+
+bool is_job_of(const JobLoop& loop, const Delivery& delivery) noexcept {
+  return loop.job != nullptr && loop.job->is_running() &&
+         Access::state(loop.job->delivery) == Access::state(delivery);
+}
+
+}  // namespace
+
+LoopWorker::LoopWorker(Queue queue, const WorkerOptions& options)
+    : WorkerDriver(std::move(queue), options, std::nullopt, /*has_tokens=*/false) {}
+
+void LoopWorker::next(const LoopPtr& loop, std::stop_token stop,
+                      UniqueFunction<void(Result<LoopJob>)> answer) {
+  const SteadyTime time = now();
+  auto taker = std::make_shared<Taker>(shared(), loop, deadline_after(time, loop->options.wait),
+                                       std::move(stop), std::move(answer));
+  Lock lock(mutex());
+  takers_.push_back(std::move(taker));
+  if (!std::exchange(loop->is_active, true)) {
+    ++loops_;
+    read_options_if_due(time);
+  }
+  const std::optional<SteadyTime> erased_at = std::exchange(loop->erased_at, std::nullopt);
+  loop->is_prompt = erased_at && *erased_at > flushed_at_ && time < *erased_at + ReceiveWindow::loop_hold_max;
+  is_flushed_ = false;
+  contain([&] {
+    Lock own = std::move(lock);
+    end_job_of(*loop);
+    advance(own);
+  });
+}
+
+/// Under the lock.
+void LoopWorker::end_job_of(JobLoop& loop) {
+  const HeldPtr job = std::exchange(loop.job, nullptr);
+  if (job != nullptr && job->is_running()) let_go(job);
+}
+
+void LoopWorker::erase(const LoopPtr& loop, const Delivery& delivery, SettleAnswer answer) {
+  Lock lock(mutex());
+  if (!is_job_of(*loop, delivery)) {
+    lock.unlock();
+    auto ended = [answer = std::move(answer)](const Result<Deleted>& result) mutable {
+      answer(result.error());
+    };
+    return queue().erase_async(delivery, std::move(ended), RunOn::any_thread);
+  }
+  SettleAnswer on_end = [self = shared(), loop, answer = std::move(answer)](const Error& error) mutable {
+    {
+      const std::lock_guard again(self->mutex());
+      loop->erased_at = self->now();
+    }
+    answer(error);
+  };
+  const ReceiveWindow& window = intake().window();
+  // A message that returns unseen has spent the turn of its group or level.
+  const bool may_return = !loop->options.is_worker && window.takes_turns();
+  if (loop->is_prompt && !may_return && window.may_receive_with_delete(delivery, now()))
+    erasing_.push_back(loop);
+  const HeldPtr job = std::exchange(loop->job, nullptr);
+  if (node().contain([&] { finish(std::move(lock), job, {}, std::move(on_end)); })) return;
+  give_up();
+  throw BadResult(out_of_memory());
+}
+
+bool LoopWorker::erase_later(const LoopPtr& loop, const Delivery& delivery) {
+  Lock lock(mutex());
+  if (!is_job_of(*loop, delivery) || node().has_failed() || !may_delay_delete(*loop->job)) return false;
+  const HeldPtr job = std::exchange(loop->job, nullptr);
+  loop->erased_at = job->since;
+  Access::state(delivery)->note(OwnSettlement::erase);
+  contain([&] { finish(std::move(lock), job, {}); });
+  return true;
+}
+
+void LoopWorker::end_loop(JobLoop& loop) {
+  contain([&] {
+    Lock lock(mutex());
+    if (std::exchange(loop.is_active, false)) --loops_;
+    end_job_of(loop);
+    begin_flush(/*keeps_lone=*/true);
+    advance(lock);
+  });
+}
+
+void LoopWorker::advance(Lock& lock) {
+  // Several threads may share a loop.
+  intake().set_slots(std::max(loops_, progress().running + takers_.size()));
+  if (flush_deadline_) flush_window(/*keeps_lone=*/true);
+  drop_surplus();
+  std::vector<TakerPtr> answered;
+  bool is_polled = false;
+  for (const TakerPtr& taker : takers_) {
+    if (!taker->result) serve(*taker);
+    if (taker->result) answered.push_back(taker);
+    is_polled = is_polled || (!taker->result && !taker->is_receiving);
+  }
+  std::erase_if(takers_, [](const TakerPtr& taker) { return taker->result.has_value(); });
+  // A message may have been received for a call that was stopped.
+  const auto was_stopped = [](const TakerPtr& taker) { return taker->result->error() == errc::cancelled; };
+  if (order().ready() > 0 && std::ranges::any_of(answered, was_stopped)) begin_flush(/*keeps_lone=*/true);
+  std::vector<Task> tasks;
+  if (flush_deadline_ && !is_flushing()) {
+    flush_deadline_.reset();
+    tasks.swap(after_flush_);
+    flushed_.notify_all();
+  }
+  if (is_polled) check_at(now() + taker_poll);
+  std::optional<Requests> requests = plan();
+  erasing_.clear();
+  lock.unlock();
+  for (Task& task : tasks) task();
+  if (requests) submit(std::move(*requests));
+  for (const TakerPtr& taker : answered) {
+    if (const Result<LoopJob>& job = *taker->result; job && job->held != nullptr)
+      warn_if_job_may_crash(queue(), job->held->delivery);
+    taker->answer(std::move(*taker->result));
+  }
+}
+
+/// Under the lock. Sets the result of the call, if it has one now.
+void LoopWorker::serve(Taker& taker) {
+  if (node().has_failed()) {
+    taker.result = node().failure();
+  } else if (taker.is_receiving) {
+    return;
+  } else if (taker.stop.stop_requested()) {
+    taker.result = errc::cancelled;
+  } else if (progress().is_stopping) {
+    taker.result = progress().status;
+  }
+  while (!taker.result && startable() > 0) {
+    const HeldPtr job = take();
+    if (job == nullptr) continue;
+    taker.result = LoopJob{job, leases()};
+    // Its group's next lease does not wait for it, because nothing tells when the program has settled it.
+    order().finish_if_last(*job);
+    end_job_of(*taker.loop);
+    taker.loop->job = job;
+    if (!taker.loop->is_active) end_job_of(*taker.loop);
+  }
+  const bool waits_for_jobs = intake().isolation().is_on() && progress().running > 0;
+  if (!taker.result && waits_for_jobs && now() >= taker.until) taker.result = LoopJob();
+}
+
+/// A receive must not overtake a release, whose messages come first in the queue. Nor may a refill overtake
+/// the receive of one loop, which would then idle while the messages wait here.
+std::optional<PlannedReceive> LoopWorker::choose_receive() {
+  if (flush_deadline_ || is_refilling_ || progress().releasing > 0) return std::nullopt;
+  const ReceiveWindow& window = intake().window();
+  if (!is_flushed_ && window.size() > 0 && window.was_full() && !intake().isolation().is_on() &&
+      std::ranges::none_of(takers_, &Taker::is_receiving)) {
+    auto refill = begin_receive(ReceiveFor::loops);
+    is_refilling_ = refill.has_value();
+    return refill;
+  }
+  if (order().ready() > 0) return std::nullopt;
+  const auto lacking = std::ranges::find_if(
+      takers_, [](const TakerPtr& taker) { return !taker->is_receiving && !taker->loop->is_receiving; });
+  if (lacking == takers_.end() && (erasing_.empty() || is_flushed_)) return std::nullopt;
+  auto plan = begin_receive(lacking != takers_.end() ? ReceiveFor::one_loop : ReceiveFor::prompt_loop);
+  if (!plan) return plan;
+  if (lacking == takers_.end()) {
+    erasing_.back()->is_receiving = true;
+    plan->asker = std::move(erasing_.back());
+    erasing_.pop_back();
+    return plan;
+  }
+  Taker& taker = **lacking;
+  taker.is_receiving = true;
+  const auto left = std::chrono::ceil<Milliseconds>(taker.until - std::min(taker.until, now()));
+  plan->options.wait = std::min(taker.loop->options.wait, left);
+  plan->may_wait_longer = taker.loop->options.may_wait_longer;
+  plan->callers_stop = taker.stop;
+  plan->asker = *lacking;
+  return plan;
+}
+
+/// The error of a receive ahead is dropped. If it lasts, the receive of a loop reports it.
+void LoopWorker::note_receive(Lock& /*lock*/, const PlannedReceive& plan,
+                              const Result<std::vector<Delivery>>& result, bool /*is_message_corrupt*/) {
+  if (plan.purpose == ReceiveFor::loops) is_refilling_ = false;
+  if (plan.purpose == ReceiveFor::prompt_loop) static_cast<JobLoop*>(plan.asker.get())->is_receiving = false;
+  if (plan.purpose != ReceiveFor::one_loop) return;
+  Taker& taker = *static_cast<Taker*>(plan.asker.get());
+  taker.is_receiving = false;
+  if (taker.result || result.error() == errc::cancelled) return;
+  if (!result) taker.result = result.error();
+  if (result && result->empty()) taker.result = LoopJob();
+}
+
+/// A loop need not come back after it has settled or freed its message. Its job then ends one poll later,
+/// which gives the settlement time to commit before a job that may crash the process.
+void LoopWorker::note_check(SteadyTime time) {
+  HeldList ended;
+  for (const HeldPtr& job : held()) {
+    if (!job->is_running() || (leases()->watches(*job) && !may_be_settled(job->delivery))) continue;
+    job->ends_at = std::min(job->ends_at, time + taker_poll);
+    if (time >= job->ends_at) ended.push_back(job);
+  }
+  for (const HeldPtr& job : ended) let_go(job);
+  if (intake().isolation().is_on() && takers_.empty()) flush_window(/*keeps_lone=*/true);
+}
+
+void LoopWorker::report(const Error& error) {
+  node().warn(fmt::format("queue {}: a message was not settled, and its job may run again: {}",
+                          queue().name(), error.text()));
+}
+
+/// Under the lock. The program itself waits for its settlements, and for the receives of the calls that it
+/// has not stopped. A node that has failed may never answer.
+bool LoopWorker::is_flushing() const {
+  const auto is_wanted = [this](const TakerPtr& taker) {
+    return taker->is_receiving && !taker->stop.stop_requested() && !progress().is_stopping;
+  };
+  const auto wanted = static_cast<std::size_t>(std::ranges::count_if(takers_, is_wanted));
+  return progress().requests > progress().awaited + wanted && !node().has_failed();
+}
+
+/// Under the lock.
+bool LoopWorker::begin_flush(bool keeps_lone) {
+  is_flushed_ = true;
+  flushed_at_ = now();
+  flush_window(keeps_lone);
+  if (!flush_deadline_ && is_flushing()) flush_deadline_ = Clock::now() + limits::settlement_patience;
+  return flush_deadline_.has_value();
+}
+
+bool LoopWorker::flush(bool keeps_lone) {
+  bool is_in_flight = false;
+  contain([&] {
+    Lock lock(mutex());
+    is_in_flight = begin_flush(keeps_lone);
+    advance(lock);
+  });
+  return is_in_flight;
+}
+
+void LoopWorker::stop() {
+  contain([this] {
+    Lock lock(mutex());
+    begin_stop(errc::closed);
+    begin_flush(/*keeps_lone=*/false);
+    advance(lock);
+  });
+}
+
+void LoopWorker::after_flush(Task task) {
+  Lock lock(mutex());
+  if (flush_deadline_ && is_flushing()) return after_flush_.push_back(std::move(task));
+  lock.unlock();
+  task();
+}
+
+void LoopWorker::await_flush(Clock::time_point deadline) {
+  Lock lock(mutex());
+  if (!flush_deadline_) return;
+  flushed_.wait_until(lock, std::min(deadline, *flush_deadline_), [this] { return !flush_deadline_; });
+}
+
+}  // namespace peerq::detail
