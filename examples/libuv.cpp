@@ -132,7 +132,9 @@ int run(const std::string& directory) {
   bool is_stopping = false;
 
   const auto post = [&](peerq::Task task) { inbox.post(std::move(task)); };
-  peerq::Consumer worker(jobs, {.concurrency = 4, .executor = post}, [&](const peerq::Delivery&) {
+  const peerq::ConsumerOptions on_loop{
+      .concurrency = 4, .executor = post, .executor_kind = peerq::ExecutorKind::event_loop};
+  peerq::Consumer worker(jobs, on_loop, [&](const peerq::Delivery&) {
     std::future<peerq::Outcome> result = work.start();  // the loop completes it later
     if (work.started() == job_count) shut_down();
     return result;

@@ -23,6 +23,14 @@ namespace detail {
 class ConsumerState;
 }  // namespace detail
 
+/// What runs the tasks of `ConsumerOptions::executor`.
+enum class ExecutorKind : std::uint8_t {
+  /// Jobs go on while one of its threads blocks, so any of them may wait for the consumer.
+  pool,
+  /// One thread, which the jobs need. The consumer knows that thread once it has run a task.
+  event_loop,
+};
+
 struct ConsumerOptions {
   /// Number of handlers that run at once, 1 to 1,024. In a FIFO queue, the number of groups handled at once.
   std::uint32_t concurrency = 1;
@@ -41,9 +49,11 @@ struct ConsumerOptions {
   /// Runs handlers; if empty, the consumer starts its own threads. It must run each task once, on any thread.
   /// It is called on the node's callback thread or executor; if it throws, the consumer ends with
   /// limit_exceeded. A future that a handler returns does not occupy the executor: a thread of the consumer
-  /// waits for it. The executor counts as an *event loop* while one thread has run all its tasks. If that
-  /// thread is the first to stop or drain the consumer, it gives another thread 500 ms to run one.
+  /// waits for it.
   std::function<void(Task)> executor = {};
+  /// Required if a handler returns a future to `executor`, and invalid without an `executor`. If it is empty,
+  /// stopping waits for the handlers as on a pool, but the thread that ran the last task cannot call `drain`.
+  std::optional<ExecutorKind> executor_kind = {};
   /// Receives errors of receiving and settling. If it is empty, they go to the observer's log, as handler
   /// failures and exceptions thrown by this function always do. **Thread** any, one call at a time.
   std::function<void(const Error&)> on_error = {};
@@ -111,8 +121,10 @@ class PEERQ_API Consumer {
   ///
   /// In a callback of the node or of this consumer, it waits at most 5 s for handlers on other threads,
   /// because they may depend on the caller; call `stop_async` first if they can take longer. It cannot wait
-  /// for coroutines whose executor is stopped or runs on the calling thread, so it cancels them and releases
-  /// their messages. On its event loop it does the same for futures, after 5 s and with a warning.
+  /// for coroutines whose executor is stopped, or runs on the calling thread and is not an
+  /// `ExecutorKind::pool`, so it cancels them and releases their messages. On its event loop it does the
+  /// same, with a warning, for futures that are not ready within 250 ms. Their work may then outlive it, so
+  /// call `stop_async` first, or `stop_within` if other threads complete them.
   ~Consumer();
   Consumer(Consumer&&) noexcept;
   Consumer& operator=(Consumer&&) noexcept;
@@ -127,7 +139,7 @@ class PEERQ_API Consumer {
   ///
   /// Where waiting could deadlock, it returns and the handlers finish in the background: in this consumer's
   /// own handler, `on_error` or stop callback, in a callback of the node, on the executor of its
-  /// coroutines, or on its event loop while a future is pending.
+  /// coroutines unless that is an `ExecutorKind::pool`, or on its event loop while a future is pending.
   void stop(Milliseconds grace = limits::stop_grace_default);
   /// Like `stop`, but returns after `timeout` at the latest. `grace` defaults to three quarters of it.
   /// **Errors** forked; timeout: handlers are still running, or their messages are not settled yet. They keep
@@ -142,7 +154,7 @@ class PEERQ_API Consumer {
   /// both steps. If they end the first step, the consumer keeps running.
   /// **Errors** as `Queue::wait_until_empty`; the error that ended the consumer (see `status`); cancelled
   /// also if the consumer was stopped with work left; invalid_argument where `stop` would not wait, and
-  /// on the consumer's event loop.
+  /// on the consumer's event loop (see `ConsumerOptions::executor_kind`).
   Result<Drained> drain(const DrainOptions& options = {});
 
   ConsumerStatistics statistics() const;

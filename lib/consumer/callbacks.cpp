@@ -81,11 +81,7 @@ void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std
   node.core().executor().post(port::Lane::helper, std::move(request));
 }
 
-void LoopThread::note_task() noexcept {
-  const std::uint64_t own = number_of_this_thread();
-  std::uint64_t known = none;
-  if (!number_.compare_exchange_strong(known, own) && known != own) number_ = several;
-}
+void LoopThread::note_task() noexcept { number_ = number_of_this_thread(); }
 
 bool LoopThread::is_caller() const noexcept { return number_ == number_of_this_thread(); }
 

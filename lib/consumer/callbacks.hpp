@@ -24,8 +24,7 @@ void run_on_callback_lane(NodeState& node, Task task);
 void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std::stop_source& source,
                                 const sigset_t& mask, bool may_start_thread);
 
-/// Finds out whether an executor is an event loop: it counts as one while a single thread has run all its
-/// tasks. **Thread** any.
+/// The thread that has run an executor's latest task. **Thread** any.
 class LoopThread {
  public:
   /// Called by each task.
@@ -35,7 +34,6 @@ class LoopThread {
 
  private:
   static constexpr std::uint64_t none = 0;
-  static constexpr std::uint64_t several = UINT64_MAX;
 
   std::atomic<std::uint64_t> number_{none};
 };
@@ -43,7 +41,7 @@ class LoopThread {
 /// Marks the calling thread as running user code on behalf of a consumer.
 class UserCode {
  public:
-  enum class Kind : std::uint8_t { handler, executor, other };
+  enum class Kind : std::uint8_t { handler, coroutine, executor, other };
 
   UserCode(ConsumerKey consumer, Kind kind) noexcept;
   ~UserCode();

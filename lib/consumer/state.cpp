@@ -21,17 +21,24 @@ constexpr std::uint32_t concurrency_max = 1'024;
 constexpr auto short_wait = std::chrono::seconds(5);
 /// How often a wait checks that the coroutines' executor is still running.
 constexpr auto executor_poll = std::chrono::milliseconds(50);
-/// How long a pool has to run a task on a second thread before the caller takes it for an event loop.
-constexpr auto pool_patience = std::chrono::milliseconds(500);
+/// How long an event loop is blocked so that a future that is ready counts: another thread has to notice it.
+constexpr auto ready_future_wait = std::chrono::milliseconds(250);
 /// In a simulation, the longest wait for a coroutine, which may await something outside the simulation.
 constexpr auto simulated_wait_max = std::chrono::minutes(10);
 
-Error check_consumer(const Queue& queue, const ConsumerOptions& options) {
+Error check_consumer(const Queue& queue, const ConsumerOptions& options, const HandlerRunner& runner) {
   if (options.concurrency < 1 || options.concurrency > concurrency_max) {
     return engine::out_of_range("`concurrency`", options.concurrency, 1, 1024);
   }
   if (options.prefetch && *options.prefetch > limits::receive_messages_max) {
     return engine::out_of_range("`prefetch`", *options.prefetch, 0, 1000);
+  }
+  if (options.executor_kind && !options.executor)
+    return {errc::invalid_argument, "`executor_kind` is set, but `executor` is not"};
+  if (options.executor && !options.executor_kind && runner.returns_future()) {
+    return {errc::invalid_argument,
+            "the handler returns a future to `executor`, so set `executor_kind` to ExecutorKind::pool or "
+            "ExecutorKind::event_loop"};
   }
   if (Access::handle(queue)->origin != engine::Origin{}) {
     return {errc::invalid_argument, "a consumer cannot use a handle made for a single request of a session"};
@@ -46,6 +53,15 @@ std::function<void(Task)> callback_lane_of(const NodeState& node) {
   };
 }
 
+std::function<void(Task)> marking_coroutines(ConsumerKey consumer, std::function<void(Task)> executor) {
+  return [consumer, executor = std::move(executor)](Task task) {
+    executor([consumer, task = std::move(task)]() mutable {
+      const UserCode scope(consumer, UserCode::Kind::coroutine);
+      task();
+    });
+  };
+}
+
 }  // namespace
 
 ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
@@ -53,19 +69,9 @@ ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
     : node_(Access::handle(queue)->node),
       host_(runner->host()),
       errors_(std::make_shared<ErrorReporter>(queue, key_, std::exchange(options.on_error, nullptr))),
-      start_error_(check_consumer(queue, options)) {
+      start_error_(check_consumer(queue, options, *runner)) {
   try {
-    if (start_error_.code == errc::ok) {
-      // A simulation has only one thread.
-      const bool runs_in_simulation = node_->is_simulated() && !options.executor;
-      if (runs_in_simulation) options.executor = callback_lane_of(*node_);
-      Task loop = host_ == nullptr ? Task() : host_->start(options.executor);
-      if (runs_in_simulation) loop = {};
-      const std::size_t threads = loop ? 1 : options.executor ? 0 : options.concurrency;
-      start_error_ = threads_->start(threads);
-      can_start_ = threads == 0 || !threads_->empty();
-      if (loop) threads_->post(std::move(loop));
-    }
+    if (start_error_.code == errc::ok) start_threads(options);
     pipeline_ = std::make_shared<ConsumerPipeline>(
         with_consumer_role(queue), PipelineDependencies{std::move(options), key_, host_, threads_, errors_},
         std::move(runner));
@@ -75,6 +81,25 @@ ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
     threads_->join();
     throw;
   }
+}
+
+/// Sets `options.executor` to what the pipeline must call, if that differs.
+void ConsumerState::start_threads(ConsumerOptions& options) {
+  // A simulation has only one thread.
+  const bool runs_in_simulation = node_->is_simulated() && !options.executor;
+  if (runs_in_simulation) options.executor = callback_lane_of(*node_);
+  Task loop;
+  if (host_ != nullptr) {
+    const bool is_pool = options.executor_kind == ExecutorKind::pool;
+    if (is_pool) options.executor = marking_coroutines(key_, std::move(options.executor));
+    loop = host_->start(options.executor);
+    has_coroutine_pool_ = is_pool && loop;  // without a loop, the handler is bound to another executor
+  }
+  if (runs_in_simulation) loop = {};
+  const std::size_t threads = loop ? 1 : options.executor ? 0 : options.concurrency;
+  start_error_ = threads_->start(threads);
+  can_start_ = threads == 0 || !threads_->empty();
+  if (loop) threads_->post(std::move(loop));
 }
 
 void ConsumerState::start() {
@@ -116,16 +141,13 @@ void ConsumerState::end_failure_watch() {
   node_->core().environment().guard->run([this] { node::ExceptionGuard::untrack({&failure_watch_, 1}); });
 }
 
-/// A pool looks like an event loop until a second thread has run a task, and a loop does not wait for jobs.
-void ConsumerState::rule_out_pool(SteadyTime until) const {
-  const bool is_in_handler = UserCode::count(key_, UserCode::Kind::handler) != 0;
-  if (!pipeline_->is_on_loop() || is_in_handler || is_in_callback()) return;
-  if (!pipeline_->probe_executor()) return;
-  until = std::min(until, now() + pool_patience);
-  const auto is_pool = [this](const ConsumerActivity&) { return !pipeline_->is_on_loop(); };
-  while (now() < until) {
-    if (pipeline_->wait(std::min(until, now() + executor_poll), is_pool)) return;
-  }
+/// False if suspended coroutines or pending futures would not go on while the calling thread blocks.
+bool ConsumerState::can_resume() const {
+  if (futures_need_caller()) return false;
+  if (host_ == nullptr) return true;
+  const bool needs_caller =
+      has_coroutine_pool_ ? UserCode::count(key_, UserCode::Kind::coroutine) != 0 : host_->runs_caller();
+  return !needs_caller && host_->can_resume();
 }
 
 bool ConsumerState::is_in_callback() const {
@@ -144,8 +166,7 @@ bool ConsumerState::has_futures() const {
   return pipeline_->wait(now(), [](const ConsumerActivity& activity) { return activity.futures > 0; });
 }
 
-/// Does not wait for a handler on the calling thread. False at `until`, when coroutines cannot resume, or
-/// when the event loop has waited for futures for `short_wait`, in which another thread might complete them.
+/// Does not wait for a handler on the calling thread. False at `until`, or when coroutines cannot resume.
 bool ConsumerState::wait_for_handlers(SteadyTime until) {
   if (node_->is_simulated() && until == SteadyTime::never()) until = now() + simulated_wait_max;
   const std::size_t own = UserCode::count(key_, UserCode::Kind::handler);
@@ -155,13 +176,21 @@ bool ConsumerState::wait_for_handlers(SteadyTime until) {
     pipeline_->warn_of_running(
         "; if its future needs the thread that is stopping the consumer, call stop_async there, and wait "
         "for the answer");
-    if (pipeline_->is_on_loop()) return false;
   }
   while (host_ != nullptr && now() + executor_poll < until) {
     if (!can_resume()) return pipeline_->wait(now(), have_ended);
     if (pipeline_->wait(now() + executor_poll, have_ended)) return true;
   }
   return pipeline_->wait(until, have_ended);
+}
+
+/// Takes the place of `wait_for_handlers` on an event loop, whose pending futures need the calling thread.
+bool ConsumerState::wait_for_ready_futures(SteadyTime until) {
+  if (wait_for_handlers(std::min(until, now() + ready_future_wait))) return true;
+  pipeline_->warn_of_running(
+      "; its future needs the event loop, so its message is released: call stop_async first, and wait for "
+      "the answer");
+  return false;
 }
 
 /// Waits for the requests for at most `settlement_patience`, and for the calls of the user's executor. False
@@ -187,7 +216,6 @@ bool ConsumerState::wait_for_requests(SteadyTime until) {
 
 void ConsumerState::stop(SteadyTime until) {
   if (node_->is_stranded()) return;
-  if (futures_need_caller()) rule_out_pool();
   const ConsumerWait wait(key_);
   const bool blocks = may_block(wait);
   pipeline_->stop();
@@ -255,7 +283,6 @@ Result<Drained> ConsumerState::drain(const DrainOptions& options) {
 
 bool ConsumerState::needs_caller_to_drain(QueueId queue) const {
   if (Access::handle(pipeline_->queue())->id != queue) return false;
-  rule_out_pool();
   if (resumes_during_drain() && !pipeline_->is_on_loop()) return false;
   const auto is_idle = [](const ConsumerActivity& activity) { return activity.handlers == 0; };
   return !pipeline_->is_stopping() || !pipeline_->wait(now(), is_idle);
@@ -284,8 +311,11 @@ Error ConsumerState::stop_after_drain(SteadyTime deadline, const std::stop_token
 }
 
 void ConsumerState::end_handlers(SteadyTime until) {
-  if (!wait_for_handlers(until))
+  if (futures_need_caller()) {
+    wait_for_ready_futures(until);
+  } else if (!wait_for_handlers(until)) {
     pipeline_->warn_of_running("; the node is closing, and releases the messages");
+  }
   pipeline_->interrupt_handlers();
   pipeline_->abandon_handlers();
 }
@@ -302,13 +332,12 @@ void ConsumerState::destroy(std::shared_ptr<ConsumerState> consumer) {
 }
 
 void ConsumerState::shut_down() {
-  if (futures_need_caller()) rule_out_pool();
   const ConsumerWait wait(key_);
   const bool blocks = may_block(wait);
   pipeline_->stop();
   pipeline_->interrupt_handlers();
-  const bool has_own_limit = !blocks && !futures_need_caller();
-  const bool have_ended = wait_for_handlers(has_own_limit ? short_deadline() : SteadyTime::never());
+  const SteadyTime until = blocks ? SteadyTime::never() : short_deadline();
+  const bool have_ended = futures_need_caller() ? wait_for_ready_futures(until) : wait_for_handlers(until);
   if (!have_ended && !can_resume()) {
     // A later `close` on this thread must not wait for the threads that wait for the futures.
     if (futures_need_caller()) node_->consumer_threads()->abandon(node_.get());

@@ -32,6 +32,7 @@ class ConsumerState final : public NodeConsumer, public std::enable_shared_from_
   bool needs_caller_to_drain(QueueId queue) const override;
 
  private:
+  void start_threads(ConsumerOptions& options);
   void watch_for_failure();
   void watch_context();
   void end_failure_watch();
@@ -40,14 +41,14 @@ class ConsumerState final : public NodeConsumer, public std::enable_shared_from_
   Error stop_after_drain(SteadyTime deadline, const std::stop_token& token);
   bool has_futures() const;
   bool futures_need_caller() const { return pipeline_->is_on_loop() && has_futures(); }
-  bool can_resume() const { return (host_ == nullptr || host_->can_resume()) && !futures_need_caller(); }
+  bool can_resume() const;
   /// A simulation has only one thread, but runs the coroutines inside its waits.
   bool resumes_during_drain() const { return node_->is_simulated() || can_resume(); }
-  void rule_out_pool(SteadyTime until = SteadyTime::never()) const;
   bool is_in_callback() const;
   bool may_block(const ConsumerWait& wait) const;
   SteadyTime short_deadline() const;
   bool wait_for_handlers(SteadyTime until);
+  bool wait_for_ready_futures(SteadyTime until);
   bool wait_for_requests(SteadyTime until);
   void join_threads(bool is_settled);
 
@@ -64,6 +65,8 @@ class ConsumerState final : public NodeConsumer, public std::enable_shared_from_
   /// Invalid options, or too few threads.
   Error start_error_;
   bool can_start_ = false;
+  /// The coroutines run on the application's `ExecutorKind::pool`, as `UserCode::Kind::coroutine`.
+  bool has_coroutine_pool_ = false;
 };
 
 }  // namespace peerq::detail

@@ -111,9 +111,13 @@ class AsioHost final : public CoroutineHost, public std::enable_shared_from_this
     target_.use([&task](Target& target) { target.on_loss = std::move(task); });
   }
 
+  bool runs_caller() const override {
+    const std::lock_guard lock(mutex_);
+    return threads_.contains(std::this_thread::get_id());
+  }
+
   bool can_resume() const override {
     const std::lock_guard lock(mutex_);
-    if (threads_.contains(std::this_thread::get_id())) return false;
     if (stopped_) return true;  // the executor may be gone, or was never set
     bool is_running = false;
     target_.use([&is_running](const Target& target) {
@@ -203,6 +207,7 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
   }
   bool is_interruptible() const noexcept override { return true; }
   bool takes_token() const noexcept override { return Form::takes_token; }
+  bool returns_future() const noexcept override { return holds_future<T>(); }
   std::shared_ptr<CoroutineHost> host() const override { return host_; }
 
  private:

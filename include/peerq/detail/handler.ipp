@@ -359,7 +359,9 @@ class CoroutineHost {
   virtual Task start(std::function<void(Task)>& executor) = 0;
   /// Runs `task` if the application destroys the executor's context before this object.
   virtual void on_context_destroyed(Task task) = 0;
-  /// False if suspended coroutines would not resume while the calling thread blocks.
+  /// Whether the calling thread has started one of the coroutines.
+  virtual bool runs_caller() const = 0;
+  /// False if the executor has stopped, so that suspended coroutines would not resume.
   virtual bool can_resume() const = 0;
   /// No coroutine is running and none will start.
   virtual void stop() = 0;
@@ -378,6 +380,8 @@ class HandlerRunner {
   virtual bool is_interruptible() const noexcept = 0;
   /// Whether the handler has a parameter for the token. A coroutine is interruptible without one.
   virtual bool takes_token() const noexcept = 0;
+  /// Whether its result, or that of its coroutine, can be a future.
+  virtual bool returns_future() const noexcept = 0;
   /// Null unless the handler is a coroutine.
   virtual std::shared_ptr<CoroutineHost> host() const { return nullptr; }
 };
@@ -437,6 +441,7 @@ class Runner final : public HandlerRunner {
   }
   bool is_interruptible() const noexcept override { return Form::takes_token; }
   bool takes_token() const noexcept override { return Form::takes_token; }
+  bool returns_future() const noexcept override { return holds_future<R>(); }
 
  private:
   using Arguments = HandlerArguments<Form, const Delivery&>;

@@ -255,7 +255,8 @@ Result<Drained> wait_until_empty(const Queue& queue, const DrainOptions& options
   if (handlers_of_queue_need_caller(handle)) {
     return Error(errc::invalid_argument,
                  fmt::format("cannot wait until queue \"{}\" is empty: the executor of its consumer's "
-                             "handlers needs the calling thread, or has stopped",
+                             "handlers needs the calling thread, or has stopped; if `executor` is a "
+                             "thread pool, set `executor_kind` to ExecutorKind::pool",
                              handle.name));
   }
   const port::Executor& executor = handle.node->core().executor();

@@ -38,6 +38,9 @@ struct LoopProgram {
   std::function<void(Task)> executor() {
     return [this](Task task) { boost::asio::post(loop, std::move(task)); };
   }
+  ConsumerOptions declared(ExecutorKind kind = ExecutorKind::event_loop) {
+    return {.executor = executor(), .executor_kind = kind};
+  }
   /// Returns when a handler has returned the future of `result`.
   void start_job(const ConsumerOptions& options) {
     jobs.send("job").value();
@@ -76,7 +79,8 @@ TEST_CASE_METHOD(LoopProgram, "event loop: futures overlap, and the loop runs wh
       return name == good;  // the argument is still valid
     });
   };
-  const ConsumerOptions options{.concurrency = 3, .executor = executor()};
+  ConsumerOptions options = declared();
+  options.concurrency = 3;
   const auto coroutine = [&](const std::string& name) -> boost::asio::awaitable<std::future<bool>> {
     co_return start(name);
   };
@@ -99,7 +103,7 @@ TEST_CASE_METHOD(LoopProgram, "event loop: a deferred future runs on the loop, a
   for (const char* body : {"deferred", "broken"}) REQUIRE(jobs.send(body));
   std::optional<std::promise<bool>> dropped(std::in_place);
   auto broken = dropped->get_future();
-  consumer.emplace(jobs, ConsumerOptions{.executor = executor()}, [&](const Delivery& job) {
+  consumer.emplace(jobs, declared(), [&](const Delivery& job) {
     const auto is_on_loop = [this] { return loop.get_executor().running_in_this_thread(); };
     if (job.body() == "deferred") return std::async(std::launch::deferred, is_on_loop);
     has_begun = true;
@@ -113,7 +117,7 @@ TEST_CASE_METHOD(LoopProgram, "event loop: a deferred future runs on the loop, a
 }
 
 TEST_CASE_METHOD(LoopProgram, "event loop: stop on the loop returns, and the job ends afterwards") {
-  start_job({.executor = executor()});
+  start_job(declared());
   CHECK(ends_within(on_loop([this] { consumer->stop(); }), 3s));
   CHECK(jobs.statistics().value().in_flight == 1);
   result.set_value();
@@ -121,23 +125,23 @@ TEST_CASE_METHOD(LoopProgram, "event loop: stop on the loop returns, and the job
 }
 
 TEST_CASE_METHOD(LoopProgram, "event loop: stop_within on the loop names the job that it cannot wait for") {
-  start_job({.executor = executor()});
+  start_job(declared());
   auto stopped = on_loop([this] { return consumer->stop_within(50ms); });
   CHECK(ends_within(stopped, 3s));
   result.set_value();
   CHECK(stopped.get().error().detail.ends_with("is still running"));
 }
 
-TEST_CASE_METHOD(LoopProgram, "event loop: the destructor and close give up on a future after 5 s") {
+TEST_CASE_METHOD(LoopProgram, "event loop: the destructor and close give up on a pending future") {
   const bool closes = GENERATE(false, true);
   const Queue queue = jobs;
-  start_job({.executor = executor()});
+  start_job(declared());
   auto ended = on_loop([&] {
     if (closes) return node.close(1h);
     consumer.reset();
     return Result<void>();
   });
-  CHECK(ends_within(ended, 10s));
+  CHECK(ends_within(ended, 4s));
   CHECK(logs("call stop_async"));
   if (!closes) {
     CHECK(queue.statistics().value().ready == 1);
@@ -147,14 +151,54 @@ TEST_CASE_METHOD(LoopProgram, "event loop: the destructor and close give up on a
   CHECK(ended.get());
 }
 
-TEST_CASE_METHOD(LoopProgram, "event loop: the destructor waits for a future that another thread completes") {
-  start_job({.executor = executor()});
-  auto ended = on_loop([this] { consumer.reset(); });
-  CHECK_FALSE(ends_within(ended, 200ms));
-  result.set_value();
-  ended.get();
+TEST_CASE_METHOD(LoopProgram, "event loop: a job that ends before or by the stop is deleted") {
+  start_job(declared());
+  const bool destroys = GENERATE(false, true);
+  auto ended = on_loop([&] {
+    if (!destroys) return consumer->stop_within(1min);
+    result.set_value();
+    consumer.reset();
+    return Result<void>();
+  });
+  if (!destroys) {
+    CHECK_FALSE(ends_within(ended, 500ms));
+    result.set_value();
+  }
+  CHECK(ended.get());
   CHECK(jobs.statistics().value().deleted == 1);
   CHECK(log->warnings().empty());
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: a handler that returns a future needs the kind of its executor") {
+  REQUIRE(jobs.send("job"));
+  const TypedQueue<std::string, StringCodec> names(jobs);
+  const ConsumerOptions options{.executor = executor()};
+  const auto start = [](const auto&) { return std::async(std::launch::deferred, [] {}); };
+  const auto coroutine = [&](const Delivery& job) -> boost::asio::awaitable<std::future<void>> {
+    co_return start(job);
+  };
+  SECTION("a future") {
+    consumer.emplace(jobs, options, [&](const Delivery& job) { return start(job); });
+  }
+  SECTION("of a typed queue") {
+    consumer.emplace(names.consume(options, [&](const std::string& name) { return start(name); }));
+  }
+  SECTION("in an optional") {
+    consumer.emplace(jobs, options, [&](const Delivery& job) { return std::optional(start(job)); });
+  }
+  SECTION("from a coroutine") { consumer.emplace(jobs, options, coroutine); }
+  const Error error = consumer->status().error();
+  consumer.reset();
+  CHECK(error.code == errc::invalid_argument);
+  for (const char* word : {"`executor_kind`", "::pool", "::event_loop"}) CHECK(error.detail.contains(word));
+  CHECK(jobs.statistics().value().ready == 1);
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: the kind of an executor needs an executor") {
+  ConsumerOptions options = declared(GENERATE(ExecutorKind::pool, ExecutorKind::event_loop));
+  options.executor = nullptr;
+  consumer.emplace(jobs, options, [](const Delivery&) {});
+  CHECK(consumer->status().error().detail == "`executor_kind` is set, but `executor` is not");
 }
 
 TEST_CASE_METHOD(LoopProgram, "event loop: a stop that waits for a future of an unknown thread says so") {
@@ -168,7 +212,9 @@ TEST_CASE_METHOD(LoopProgram, "event loop: a stop that waits for a future of an 
 
 TEST_CASE_METHOD(LoopProgram, "event loop: the loop cannot wait until its own queue is empty") {
   REQUIRE(jobs.send("job"));
-  consumer.emplace(jobs, ConsumerOptions{.executor = executor()}, [](const Delivery&) {});
+  ConsumerOptions options = declared();
+  if (GENERATE(false, true)) options.executor_kind.reset();
+  consumer.emplace(jobs, options, [](const Delivery&) {});
   REQUIRE(deletes(1));
   const bool drains = GENERATE(false, true);
   const auto wait = [&] {
@@ -179,11 +225,8 @@ TEST_CASE_METHOD(LoopProgram, "event loop: the loop cannot wait until its own qu
   CHECK(consumer->drain({.timeout = 10s}));
 }
 
-TEST_CASE_METHOD(LoopProgram, "event loop: a pool is none, although one thread has run all its tasks") {
-  boost::asio::thread_pool other{1};
-  std::atomic<int> tasks = 0;
-  start_job(
-      {.executor = [&](Task task) { boost::asio::post(++tasks == 1 ? loop : other, std::move(task)); }});
+TEST_CASE_METHOD(LoopProgram, "event loop: a pool waits for its job, although one thread has run all tasks") {
+  start_job(declared(ExecutorKind::pool));
   std::future<bool> ended;
   const auto call_on_pool = [&](auto call) {
     ended = on_loop([this, call] { return call() && jobs.statistics().value().deleted == 1; });
@@ -197,9 +240,45 @@ TEST_CASE_METHOD(LoopProgram, "event loop: a pool is none, although one thread h
       return true;
     });
   }
-  CHECK_FALSE(ends_within(ended, 1s));
+  SECTION("the destructor") {
+    call_on_pool([this] {
+      consumer.reset();
+      return true;
+    });
+    CHECK(logs("call stop_async"));
+  }
+  CHECK_FALSE(ends_within(ended, 700ms));
   result.set_value();
   CHECK(ended.get());
+  consumer.reset();
+}
+
+TEST_CASE_METHOD(LoopProgram, "event loop: a pool waits for a coroutine, except in that coroutine") {
+  REQUIRE(jobs.send("job"));
+  boost::asio::thread_pool other{1};
+  ConsumerOptions options = declared(ExecutorKind::pool);
+  options.executor = [&](Task task) { boost::asio::post(has_begun ? other : loop, std::move(task)); };
+  const bool stops_itself = GENERATE(false, true);
+  std::promise<void> created;
+  consumer.emplace(jobs, options, [&](const Delivery&) -> boost::asio::awaitable<Outcome> {
+    co_await boost::asio::this_coro::reset_cancellation_state(boost::asio::disable_cancellation());
+    created.get_future().wait();
+    has_begun = true;
+    co_await boost::asio::post(boost::asio::use_awaitable);
+    if (stops_itself) consumer->stop();
+    result.get_future().wait();
+    co_return done;
+  });
+  created.set_value();
+  wait_until("the job has begun", [this] { return has_begun.load(); });
+  std::future<void> destroyed;
+  if (!stops_itself) {
+    destroyed = on_loop([this] { consumer.reset(); });
+    CHECK_FALSE(ends_within(destroyed, 300ms));
+  }
+  result.set_value();
+  CHECK(deletes(1));
+  if (destroyed.valid()) destroyed.get();
   consumer.reset();
 }
 
