@@ -105,6 +105,10 @@ class NodeConsumer {
   virtual bool thread_needs_caller() const = 0;
   /// Whether it handles this queue with handlers that cannot run while the calling thread waits.
   virtual bool needs_caller_to_drain(QueueId queue) const = 0;
+  /// Whether it handles this queue, and is not stopping.
+  virtual bool receives_from(QueueId queue) const = 0;
+  /// Whether the caller is its handler on a simulation's callback lane, which all consumers of the node need.
+  virtual bool blocks_simulated_lane() const = 0;
 };
 
 struct ServerLink {

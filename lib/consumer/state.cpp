@@ -85,9 +85,8 @@ ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
 
 /// Sets `options.executor` to what the pipeline must call, if that differs.
 void ConsumerState::start_threads(ConsumerOptions& options) {
-  // A simulation has only one thread.
-  const bool runs_in_simulation = node_->is_simulated() && !options.executor;
-  if (runs_in_simulation) options.executor = callback_lane_of(*node_);
+  uses_simulated_lane_ = node_->is_simulated() && !options.executor;
+  if (uses_simulated_lane_) options.executor = callback_lane_of(*node_);
   Task loop;
   if (host_ != nullptr) {
     const bool is_pool = options.executor_kind == ExecutorKind::pool;
@@ -95,7 +94,7 @@ void ConsumerState::start_threads(ConsumerOptions& options) {
     loop = host_->start(options.executor);
     has_coroutine_pool_ = is_pool && loop;  // without a loop, the handler is bound to another executor
   }
-  if (runs_in_simulation) loop = {};
+  if (uses_simulated_lane_) loop = {};
   const std::size_t threads = loop ? 1 : options.executor ? 0 : options.concurrency;
   start_error_ = threads_->start(threads);
   can_start_ = threads == 0 || !threads_->empty();
@@ -186,7 +185,9 @@ bool ConsumerState::wait_for_handlers(SteadyTime until) {
 
 /// Takes the place of `wait_for_handlers` on an event loop, whose pending futures need the calling thread.
 bool ConsumerState::wait_for_ready_futures(SteadyTime until) {
-  if (wait_for_handlers(std::min(until, now() + ready_future_wait))) return true;
+  const std::size_t own = UserCode::count(key_, UserCode::Kind::handler);
+  const auto have_ended = [own](const ConsumerActivity& activity) { return activity.handlers <= own; };
+  if (pipeline_->wait(std::min(until, now() + ready_future_wait), have_ended)) return true;
   pipeline_->warn_of_running(
       "; its future needs the event loop, so its message is released: call stop_async first, and wait for "
       "the answer");
@@ -286,6 +287,14 @@ bool ConsumerState::needs_caller_to_drain(QueueId queue) const {
   if (resumes_during_drain() && !pipeline_->is_on_loop()) return false;
   const auto is_idle = [](const ConsumerActivity& activity) { return activity.handlers == 0; };
   return !pipeline_->is_stopping() || !pipeline_->wait(now(), is_idle);
+}
+
+bool ConsumerState::receives_from(QueueId queue) const {
+  return Access::handle(pipeline_->queue())->id == queue && !pipeline_->is_stopping();
+}
+
+bool ConsumerState::blocks_simulated_lane() const {
+  return uses_simulated_lane_ && UserCode::count(key_, UserCode::Kind::handler) != 0;
 }
 
 /// Coroutines whose executor has stopped handle nothing more.

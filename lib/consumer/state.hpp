@@ -30,6 +30,8 @@ class ConsumerState final : public NodeConsumer, public std::enable_shared_from_
   void end_requests(SteadyTime until) override;
   bool thread_needs_caller() const override;
   bool needs_caller_to_drain(QueueId queue) const override;
+  bool receives_from(QueueId queue) const override;
+  bool blocks_simulated_lane() const override;
 
  private:
   void start_threads(ConsumerOptions& options);
@@ -65,6 +67,8 @@ class ConsumerState final : public NodeConsumer, public std::enable_shared_from_
   /// Invalid options, or too few threads.
   Error start_error_;
   bool can_start_ = false;
+  /// A simulation has only one thread, so its callback lane stands in for those of the consumer.
+  bool uses_simulated_lane_ = false;
   /// The coroutines run on the application's `ExecutorKind::pool`, as `UserCode::Kind::coroutine`.
   bool has_coroutine_pool_ = false;
 };

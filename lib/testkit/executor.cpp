@@ -42,6 +42,9 @@ void SimExecutor::set_timer(const void* owner, SteadyTime at, Task task) {
 void SimExecutor::wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) {
   const SteadyTime until = time_.to_virtual(deadline);
   while (word.load() == old) {
+    // User code that outlives its process is answered when the tasks that hold its calls are destroyed.
+    if (stopped_ && at(port::Lane::callback).running && running_lanes() == 1) drop_tasks();
+    if (word.load() != old) return;
     if (stopped_ && until == SteadyTime::never()) return;  // other processes may go on for ever
     if (scheduler_.run_one({}, until)) continue;
     // Nothing that still runs could wake this caller, and no deadline will: a deadlock in what is simulated.
@@ -58,14 +61,15 @@ void SimExecutor::stop() {
 /// With the last of them may go what a task that stands still on the stack has yet to see again.
 void SimExecutor::drop_tasks() {
   for (auto& lane : lanes_) {
-    // What the destructors of tasks post is destroyed at once.
+    if (lane.running) continue;
+    // What the destructors of tasks post is destroyed at once, or by the next wait of a running callback.
     for (auto tasks = std::exchange(lane.tasks, {}); !tasks.empty();) tasks.pop_front();
   }
   std::exchange(timers_, {}).clear();
 }
 
-bool SimExecutor::stands_still() const noexcept {
-  return std::any_of(lanes_.begin(), lanes_.end(), [](const LaneState& lane) { return lane.running; });
+std::ptrdiff_t SimExecutor::running_lanes() const noexcept {
+  return std::ranges::count_if(lanes_, &LaneState::running);
 }
 
 std::size_t SimExecutor::waiting() const noexcept {

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <atomic>
+#include <cstddef>
 #include <deque>
 #include <map>
 
@@ -47,7 +48,10 @@ class SimExecutor final : public port::Executor {
   void set_timer(const void* owner, SteadyTime at, Task task) override;
   void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override;
   void wake(std::atomic<std::uint32_t>&) override {}
-  bool callers_may_run() const noexcept override { return options_.callers_may_run; }
+  /// A task that outlives its process must not reach the disk.
+  bool callers_may_run() const noexcept override {
+    return options_.callers_may_run && !(stopped_ && stands_still());
+  }
   void stop() override;
 
   /// Freezes or resumes the process, like SIGSTOP and SIGCONT. Posted tasks wait; tasks already running
@@ -82,7 +86,8 @@ class SimExecutor final : public port::Executor {
   void run(std::size_t lane);
   void drop_tasks();
   /// Returns whether a task is on the stack, blocked in `wait` or by a disk.
-  bool stands_still() const noexcept;
+  bool stands_still() const noexcept { return running_lanes() != 0; }
+  std::ptrdiff_t running_lanes() const noexcept;
   SteadyTime next_timer() const noexcept;
   bool timer_before_task() const noexcept;
   SteadyTime ready_at(std::size_t lane) const noexcept;

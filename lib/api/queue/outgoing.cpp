@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/arguments.hpp"
+#include "api/node_state.hpp"
 #include "call/content_ids.hpp"
 #include "peerq/engine/wording.hpp"
 
@@ -138,6 +139,19 @@ Error deleted_error(const QueueHandle& queue) {
           fmt::format("{} \"{}\" was deleted", queue.is_topic ? "topic" : "queue", queue.name)};
 }
 
+bool blocks_consumer_of(const QueueHandle& queue) {
+  if (!queue.node->is_simulated()) return false;
+  bool is_blocked = false;
+  bool has_consumer = false;
+  for (const auto& weak : queue.node->consumers()) {
+    const auto consumer = weak.lock();
+    if (consumer == nullptr) continue;
+    is_blocked = is_blocked || consumer->blocks_simulated_lane();
+    has_consumer = has_consumer || consumer->receives_from(queue.id);
+  }
+  return is_blocked && has_consumer;
+}
+
 Error full_error(const QueueHandle& queue) {
   std::string detail =
       queue.divides_limits
@@ -145,6 +159,7 @@ Error full_error(const QueueHandle& queue) {
           : fmt::format("queue \"{}\" is full", queue.name);
   if (queue.max_messages) detail += fmt::format("; `max_messages` is {}", *queue.max_messages);
   if (queue.max_bytes) detail += "; `max_bytes` is " + engine::size_text(*queue.max_bytes);
+  if (blocks_consumer_of(queue)) detail += blocked_consumer_note;
   return {errc::queue_full, std::move(detail)};
 }
 

@@ -53,6 +53,11 @@ Result<Sent> sent_of(const QueueHandle& queue, const node::Outgoing& sent, std::
 /// Returns `queue_deleted`, naming the queue or topic.
 Error deleted_error(const QueueHandle& queue);
 
+/// Whether the caller is a simulated handler, and a consumer of the queue cannot make room until it returns.
+bool blocks_consumer_of(const QueueHandle& queue);
+inline constexpr std::string_view blocked_consumer_note =
+    "; a simulation runs one handler at a time, so no consumer can make room until this handler returns";
+
 /// Returns `queue_full`, naming the limits that the handle knows.
 Error full_error(const QueueHandle& queue);
 

@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/arguments.hpp"
 #include "api/back_pressure.hpp"
 #include "api/handles.hpp"
@@ -259,6 +261,21 @@ void submit_transaction(const std::shared_ptr<TransactionCall>& call, const Tran
   detail::submit(call->node, std::move(request), timeout, call->options.stop, call->where, std::move(ended));
 }
 
+bool blocks_next_stage(const Transaction& transaction) {
+  return std::ranges::any_of(Access::sends(transaction), [](const auto& send) {
+    return detail::blocks_consumer_of(*Access::handle(send.queue));
+  });
+}
+
+/// The job fails from back-pressure instead, which uses no attempt (S94) and lets the next stage run.
+Result<Sents> transact_without_wait(QueueService& service, const Transaction& transaction,
+                                    TransactOptions options) {
+  options.wait_for_room = false;
+  auto result = service.transact(transaction, options);
+  if (result.error() != errc::queue_full) return result;
+  return Error(errc::queue_full, std::string(result.error().detail).append(detail::blocked_consumer_note));
+}
+
 }  // namespace
 
 detail::BackPressureScope::BackPressureScope(SharedBackPressure record) noexcept
@@ -274,6 +291,8 @@ SharedBackPressure detail::BackPressureScope::current() noexcept {
 }
 
 Result<Sents> QueueService::transact(const Transaction& transaction, const TransactOptions& options) {
+  if (options.wait_for_room && blocks_next_stage(transaction))
+    return transact_without_wait(*this, transaction, options);
   std::optional<Milliseconds> timeout = options.timeout.value_or(state_->call_timeout());
   for (;;) {
     auto made = make(*state_, transaction, options, detail::BackPressureScope::current());
