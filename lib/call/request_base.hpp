@@ -37,7 +37,7 @@ enum class Stage : std::uint8_t {
   pending,    ///< The request waits to become part of a log entry.
   waiting,    ///< The request waits for a message, for capacity or for the outcome of a message.
   proposed,   ///< The request is in a log entry that is not applied yet.
-  fetching,   ///< The request's payloads are being read from the disk.
+  fetching,   ///< The request's payloads are being read from the disk, or its messages are being released.
   finished,   ///< The request's result is set.
   forwarded,  ///< The request was passed to the `Forwarder`.
   held,       ///< The request waits in a `ReorderBuffer`.

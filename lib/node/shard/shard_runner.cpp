@@ -325,14 +325,14 @@ PEERQ_INLINE void ShardRunner::deliver_receive(const RequestPointer& request) {
   if (receive.promised.messages != 0) watchers.wake(receive.promised_on);
   receivers.release_promise(receive);
   const auto& grants = receive.reply.grants;
-  // A receive with `erase` has already deleted its messages, and cannot give them back. It therefore returns
-  // them to the caller even if it was cancelled meanwhile (S69).
-  const bool is_cancelled = receive.cancelled && !(receive.erase && !grants.empty());
-  if (receive.stage == Stage::finished || is_cancelled) {
-    // Keep the leases if another try of the same receive may use them. That is the case if an earlier try was
-    // already answered, or if the caller may still retry.
-    const bool is_shared = receive.answered || receive.keeps_leases;
-    if (!grants.empty() && !receive.erase && !is_shared) receivers.give_back(receive);
+  // Another try of the same receive may use the leases if an earlier try was already answered, or if the
+  // caller may still retry.
+  const bool is_shared = receive.answered || receive.keeps_leases;
+  // Such leases cannot be given back, and neither can the messages that a receive with `erase` has deleted
+  // (S69). The caller therefore gets them even if it has cancelled the receive meanwhile.
+  const bool is_kept = !grants.empty() && (is_shared || receive.erase);
+  if (receive.stage == Stage::finished || (receive.cancelled && !is_kept)) {
+    if (!grants.empty() && !is_kept) return receivers.give_back(pointer_as<ReceiveRequest>(request));
     if (!grants.empty() && is_shared) receivers.propose_copies(receive);
     return context_.results.finish(request, errc::cancelled);
   }

@@ -110,6 +110,66 @@ class Counting(SyncCase):
         """)
 
 
+class Stopping(SyncCase):
+    def test_a_worker_returns_only_when_a_message_granted_during_its_stop_is_back(self):
+        self.run_host("""
+            import asyncio, threading
+
+            def during_next_sync(stop):
+                before = disk.syncs_begun()
+
+                def watch():
+                    while disk.syncs_begun() == before:
+                        time.sleep(0.001)
+                    stop()
+
+                threading.Thread(target=watch).start()
+
+            def work():
+                stop = threading.Event()
+                during_next_sync(stop.set)
+                jobs.work(lambda message: None, stop=stop)
+
+            async def work_async():
+                async def job(message):
+                    pass
+
+                stop, loop = asyncio.Event(), asyncio.get_running_loop()
+                during_next_sync(lambda: loop.call_soon_threadsafe(stop.set))
+                await jobs.work_async(job, stop=stop)
+
+            jobs.send_batch(["job"] * 10)
+            disk.delay_syncs(100_000)
+            for run in (work, lambda: asyncio.run(work_async())):
+                run()
+                assert jobs.statistics().in_flight == 0
+        """)
+
+    def test_a_loop_ends_only_when_a_message_that_arrived_with_its_stop_is_back(self):
+        self.run_host("""
+            import asyncio
+            from peerq import _consumer
+            receive_quick = _consumer.receive_quick
+
+            def receive_and_stop(wait_ms, *arguments):
+                message = receive_quick(60_000, *arguments)
+                loop.stop()
+                return message
+
+            async def consume_async():
+                return [message async for message in loop]
+
+            _consumer.receive_quick = receive_and_stop
+            jobs.send("job")
+            disk.delay_syncs(50_000)
+            for consume in (lambda: list(loop), lambda: asyncio.run(consume_async())):
+                loop = jobs.consume()
+                assert consume() == []
+                assert jobs.statistics().ready == 1
+            assert jobs.receive().receive_count == 1
+        """)
+
+
 class Hanging(SyncCase):
     def test_ctrl_c_ends_each_call_and_no_other_message_loses_an_attempt(self):
         output = self.run_host("""

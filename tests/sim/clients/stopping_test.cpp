@@ -100,6 +100,101 @@ TEST_CASE("a client stops and closes within 3 s although its server is frozen (S
   CHECK(statistics.ready + statistics.deleted == 2);
 }
 
+constexpr Milliseconds slow_sync = 100ms;
+
+/// Three peers whose syncs are slow, and a queue that is used in the given way.
+struct SlowSyncs : SimRig {
+  explicit SlowSyncs(const std::string& way) : SimRig({.full_stack = true, .spread = true}) {
+    QueueOptions options = way.contains("spread") ? spread_over(3) : QueueOptions();
+    options.max_receives = 1;
+    run_for(2s);
+    observed = prepare("jobs", options);
+    run_for(2s);
+    const std::size_t peer = nth(way.contains("follower") ? 1 : 0);
+    used = way.contains("client") ? client_queue("jobs", {peer}) : queue_at(peer, "jobs");
+    for (std::size_t each = 0; each < 3; ++each) {
+      for (testkit::SimDisk* disk : disks(each)) disk->set_log_sync({slow_sync, slow_sync});
+    }
+  }
+
+  std::optional<Queue> observed;
+  std::optional<Queue> used;
+};
+
+// A simulated sync holds up the test itself, so whatever must happen during one is an event.
+
+TEST_CASE("a message that is granted during a stop is durably back when the stop ends (S23, S93)") {
+  NodeRig rig({.disk = {.log_sync = {slow_sync, slow_sync}}});
+  const Queue jobs = rig.create("jobs", {.max_receives = 1});
+  Consumer consumer(jobs, [](const Delivery&) { FAIL_CHECK("the job ran"); });
+  rig.run_for(1s);
+  std::optional<std::uint64_t> synced_at_stop;
+  const auto note = [&](const Result<void>&) { synced_at_stop = rig.disk().synced(data_shard).value; };
+  rig.scheduler().after(slow_sync / 2, [&] { consumer.stop_async(1min, note); });
+  jobs.send_async("job", {}, [](const Result<Sent>&) {});
+  rig.run_for(1s);
+  CHECK(synced_at_stop == rig.disk().synced(data_shard).value);
+  CHECK(jobs.receive().value().at(0).attempt() == 2);
+}
+
+TEST_CASE("a stopped consumer leaves no lease, however it reaches its queue (S23, S93)") {
+  const std::string way =
+      GENERATE("leader", "follower", "client", "client of a follower", "spread", "client of a spread queue");
+  SlowSyncs rig(way);
+  // A follower's client moves to the leader meanwhile, and so cancels a receive that it means to repeat.
+  for (const Milliseconds delay : {slow_sync / 4, slow_sync / 2, slow_sync * 3 / 2}) {
+    CAPTURE(way, delay);
+    REQUIRE(rig.observed->send("job"));
+    rig.run_for(1s);
+    Consumer consumer(*rig.used, {.on_error = [](const Error& error) { FAIL_CHECK(error.text()); }},
+                      [](const Delivery&) {});
+    rig.after(delay, [&] { consumer.stop_async(1min, [](const Result<void>&) {}); });
+    rig.run_for(delay);
+    consumer.stop();
+    CHECK(rig.observed->statistics().value().in_flight == 0);
+    rig.run_for(1s);
+    const QueueStatistics statistics = rig.observed->statistics().value();
+    CHECK(statistics.ready + statistics.deleted == statistics.sent);
+  }
+}
+
+TEST_CASE("an idle consumer stops without waiting for a sync (S93)") {
+  const std::string way = GENERATE("leader", "client of a follower", "spread");
+  CAPTURE(way);
+  SlowSyncs rig(way);
+  Consumer consumer(*rig.used, [](const Delivery&) {});
+  rig.run_for(1s);
+  const SteadyTime began = rig.now();
+  consumer.stop();
+  CHECK(rig.now() - began < slow_sync);
+}
+
+TEST_CASE("a cancelled receive ends although its release cannot be committed (S23)") {
+  SlowSyncs rig("leader");
+  REQUIRE(rig.observed->send("job"));
+  std::stop_source stop;
+  rig.after(slow_sync / 2, [&] { stop.request_stop(); });
+  rig.after(slow_sync * 3 / 2, [&] { rig.isolate(rig.first); });
+  const SteadyTime began = rig.now();
+  CHECK(rig.used->receive({.wait = 20s, .stop = stop.get_token()}).error() == errc::cancelled);
+  CHECK(rig.now() - began < 3s);
+}
+
+TEST_CASE("a close ends a cancelled receive that waits for its release (S23, S93)") {
+  NodeRig rig({.disk = {.log_sync = {slow_sync, slow_sync}}});
+  const Queue jobs = rig.create("jobs");
+  REQUIRE(jobs.send("job"));
+  std::stop_source stop;
+  Error error;
+  jobs.receive_async({.stop = stop.get_token()}, [&](const auto& received) { error = received.error(); });
+  rig.scheduler().after(slow_sync / 2, [&] { stop.request_stop(); });
+  rig.run_for(slow_sync / 2);
+  rig.close();
+  CHECK(error == errc::cancelled);
+  rig.start();
+  CHECK(rig.counts("jobs").ready == 1);
+}
+
 TEST_CASE("the last peer stops and closes within 3 s (S93)") {
   const bool is_spread = GENERATE(false, true);
   const std::size_t after_leader = GENERATE(0U, 1U);

@@ -200,12 +200,11 @@ TEST_CASE("the release of a cancelled receive's messages is forwarded after a le
   const auto request = std::make_shared<node::ReceiveRequest>();
   request->queue = send->queue;
   request->shard = send->shard.load();
-  request->inline_done = true;
-  // The release of the message has been proposed by now, but reaches no other peer.
-  request->on_done = [&rig](const node::Request&) { rig.isolate(rig.first); };
   core->submit(request);
   rig.after(5ms, [&] { core->cancel({request}); });
-  rig.run_for(2s);
+  REQUIRE(rig.run_until([&] { return !request->reply.grants.empty(); }));
+  rig.isolate(rig.first);  // The release of the message reaches no other peer.
+  rig.run_for(3s);
   REQUIRE(request->error.code == errc::cancelled);
   REQUIRE(request->reply.grants.size() == 1);
   rig.heal();

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 import weakref
+from collections.abc import Iterator
 
 from ._call import Call, Shutdown, quick_wait_ms
 from ._errors import Cancelled, Closed, Error, is_temporary
 from ._fork import PerProcess
 from ._log import forward_unread_lines
 from ._member import Member
-from ._message import Message, give_back, receive_quick
+from ._message import UNSTARTED, Message, give_back, receive_quick
 from ._native import Handle, create, invoke_quick, library
 from ._options import Duration, duration_text, make_options
 from ._turns import turns_of
@@ -72,8 +74,9 @@ class Consumer:
                 if isinstance(message, Call):
                     with self._shutdown.limiting(message, at_once=True) as call:
                         message = call.wait()
-                elif message is not None and self._shutdown.has_begun:  # `stop` came during the wait
-                    give_back(message._handle)
+                if message is not None and self._shutdown.has_begun:
+                    with self._returning(message) as release:
+                        release.wait()
                     break
                 if message is not None:
                     return self._adopt(message, native)
@@ -99,9 +102,10 @@ class Consumer:
                     if isinstance(message, Call):
                         with self._shutdown.limiting(message, at_once=True) as call:
                             message = await call.wait_async()
-                    elif message is not None and self._shutdown.has_begun:  # `stop` came before the turn
-                        give_back(message._handle)
-                        break
+                if message is not None and self._shutdown.has_begun:
+                    with self._returning(message) as release:
+                        await release.wait_async()
+                    break
                 if message is not None:
                     return self._adopt(message, native)
                 if self._idle_timeout is not None:
@@ -119,6 +123,17 @@ class Consumer:
         call = Call(lambda _: None, running)
         call.stop()
         return call
+
+    @contextlib.contextmanager
+    def _returning(self, message: Message) -> Iterator[Call[None]]:
+        """Returns a message that arrived together with `stop`. The loop must not end before it is back."""
+        call = message._settle("fail", **UNSTARTED)
+        try:
+            with self._shutdown.limiting(call):
+                yield call
+        except Error as error:
+            if not isinstance(error, Closed):
+                warn("a message that arrived during a stop may stay leased until its lease ends: %s", error)
 
     def _move_on(self) -> None:
         if self._current and self._warning is not None:

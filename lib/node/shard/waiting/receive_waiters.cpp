@@ -1,10 +1,13 @@
 #include "node/shard/waiting/receive_waiters.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
+#include <memory>
 #include <set>
 #include <string_view>
 
+#include "call/completion.hpp"
 #include "node/shard/outdated_routes.hpp"
 #include "peerq/engine/wording.hpp"
 
@@ -36,6 +39,24 @@ std::uint64_t saturating_minus(std::uint64_t count, std::uint64_t by) { return c
 /// the order of their calls.
 bool came_by_same_route(const Request& a, const Request& b) {
   return (a.call_number == 0 && b.call_number == 0) || a.caller == b.caller;
+}
+
+/// Ends the receive with `cancelled` when `release` has ended, so that a worker that stops knows that its
+/// messages are back (S93). The release has no deadline, so a timer limits the wait.
+void cancel_after(Request& release, const RequestPointer& receive, const Context& context) {
+  receive->move_to(Stage::fetching);
+  receive->error = errc::cancelled;
+  const SteadyTime latest = std::min(receive->deadline, context.now + limits::settlement_patience);
+  struct Waiting {
+    Done done;
+    std::atomic<bool> has_ended{false};
+  };
+  auto end = [executor = context.executor, waiting = std::make_shared<Waiting>(Done{receive})] {
+    if (!waiting->has_ended.exchange(true)) complete(*executor, waiting->done);
+  };
+  release.inline_done = true;
+  release.on_done = [end](Request&) { end(); };
+  context.executor->set_timer(nullptr, latest, std::move(end));
 }
 
 }  // namespace
@@ -257,21 +278,25 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
 /// Submits a release request for each queue from which the receive got messages. Such a request may be
 /// forwarded to the next leader, which checks it like a caller's request. It must therefore carry the queue's
 /// current *receipt epoch*, the number by which a leader detects receipts from before a restore.
-void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
-  receive.visit_queues([&](QueueId queue) {
+void ReceiveWaiters::give_back(const Receive& receive) {
+  RequestPointer last;
+  receive->visit_queues([&](QueueId queue) {
     auto release = std::make_shared<SettleRequest>();
     release->queue = queue;
     release->shard = replica_.id;
     release->verb = engine::Verb::release;
-    for (const auto& grant : receive.reply.grants) {
+    for (const auto& grant : receive->reply.grants) {
       if (grant.queue == queue)
         release->items.push_back({.lease = grant.lease, .value_ms = engine::released_unseen});
     }
     if (release->items.empty()) return;
     release->epochs.assign(release->items.size(), replica_.queues->receipt_epoch(queue));
     release->seals.assign(release->items.size(), 0);
-    intake_.push(std::move(release), 128);
+    last = std::move(release);
+    intake_.push(last, 128);
   });
+  PEERQ_ASSERT(last != nullptr);
+  if (receive->stage != Stage::finished) cancel_after(*last, receive, context_);
 }
 
 /// Cancels a waiter. Earlier copies of the same receive may be waiting behind it, because it has taken their

@@ -72,8 +72,8 @@ class ReceiveWaiters {
   /// again, or waits.
   void found_nothing(const Receive& receive);
   /// Releases the messages that were leased to a receive whose caller has gone. The lease does not count as a
-  /// delivery attempt (S23).
-  void give_back(const ReceiveRequest& receive);
+  /// delivery attempt (S23). Unless the receive has timed out, it ends with `cancelled` after the release.
+  void give_back(const Receive& receive);
 
   void cancel(const ReceiveRequest& receive);
   /// Finishes the waiters whose wait has timed out, with an empty result.
