@@ -158,6 +158,7 @@ sweeps() {
   run_cases release peerq_model '~[.]' --rng-seed "$1"
   run_cases release peerq_allocations '~[.]'
   run_cases release peerq_sim_tests 'auto join:*'
+  run_cases release peerq_sim_tests 'start order:*'
   report_tests
 }
 
