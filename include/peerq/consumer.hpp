@@ -40,7 +40,8 @@ struct ConsumerOptions {
   ///
   /// With a number, the messages wait as long as it takes, and their leases are extended. In a FIFO queue
   /// most of them are the next messages of the groups being handled. Prefetching is suspended while messages
-  /// are on their last attempt (`max_receives`), so that a crash cannot dead-letter them unhandled.
+  /// are on their last attempt (`max_receives`), so a crash can dead-letter one unhandled only in the moment
+  /// between its lease and its return.
   std::optional<std::uint32_t> prefetch = {};
   /// Length of each lease. Defaults to the queue's visibility timeout.
   std::optional<Milliseconds> visibility_timeout = {};
