@@ -265,6 +265,7 @@ struct ShardProgress {
 
   Stage stage = Stage::fresh;
   /// Whether the request's session already stores a reply for it, so that the engine only repeats that reply.
+  /// It is also set for a send that a later one has overtaken (`SendFence`).
   bool answered = false;
   /// Whether the `ChangeGuard` has kept the request's command out of the log, because the `ChangeCondition`
   /// did not hold or could not be checked yet. The entry then has a tick (an empty command) in its place.

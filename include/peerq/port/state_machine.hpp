@@ -178,6 +178,9 @@ class QueueMachine : public StateMachine {
   /// Up to `max` schedules of any queue whose keys follow `after`.
   virtual std::vector<std::pair<engine::ScheduleKey, engine::ScheduleRow>> schedules_after(
       const engine::ScheduleKey& after, std::size_t max) = 0;
+  /// The highest number above `origin`'s under which its session has stored a message in the queue or topic,
+  /// or 0 (S61).
+  virtual std::uint64_t later_send(const engine::Origin& origin, QueueId queue) = 0;
 };
 
 /// The catalog shard.

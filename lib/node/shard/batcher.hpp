@@ -13,6 +13,7 @@
 #include "node/shard/node_view.hpp"
 #include "node/shard/replacement_delays.hpp"
 #include "node/shard/waiting/receive_waiters.hpp"
+#include "peerq/port/state_machine.hpp"
 
 namespace peerq::node {
 
@@ -26,16 +27,26 @@ namespace peerq::node {
 /// request number. If the send was applied before, the engine repeats the earlier reply. Otherwise the engine
 /// only marks the number as used.
 ///
-/// The fence knows only the sends that this peer has proposed since it became the leader.
+/// The fence records the sends that this peer proposes. It learns of older ones from the session's stored
+/// replies, which are complete because a leader applies its whole log before it admits requests.
 /// **Thread** the shard's strand.
 class SendFence {
  public:
+  /// Returns true if the request is a send that is already overtaken when it is admitted. The stored replies
+  /// are read now, because other calls of the session may rightly pass the send while it waits.
+  bool arrives_overtaken(const Request& request, port::QueueMachine& machine) {
+    if (request.kind != Kind::send || !request.in_order) return false;
+    if (const std::uint64_t known = newest(request); known != 0) return request.origin.sequence < known;
+    const std::uint64_t later = machine.later_send(request.origin, request.queue);
+    if (later != 0) record_of(request) = later;
+    return later != 0;
+  }
+
   /// Records a request that is being proposed. Returns true if the request is an overtaken send, which must
   /// not store its messages.
   bool is_overtaken(const Request& request) {
     if (request.kind != Kind::send || !request.in_order) return false;
-    if (newest_.size() >= senders_max) clear();
-    std::uint64_t& newest = newest_[{request.origin.session, request.queue}];
+    std::uint64_t& newest = record_of(request);
     if (request.origin.sequence < newest) return true;
     newest = request.origin.sequence;
     return false;
@@ -47,9 +58,11 @@ class SendFence {
     return found != newest_.end() ? found->second : 0;
   }
 
-  /// Forgets the newest request number of the send's session and queue. Call it when the send has found its
-  /// queue full. The send will then be proposed again, and must not count as overtaken.
-  void withdraw(const Request& send) { newest_.erase({send.origin.session, send.queue}); }
+  /// Call it when the send has found a blocking queue full. If no later send was proposed, the fence forgets
+  /// the sender, so that the earlier sends that wait for room do not count as overtaken.
+  void withdraw(const Request& send) {
+    if (newest(send) == send.origin.sequence) newest_.erase({send.origin.session, send.queue});
+  }
 
   void clear() noexcept { newest_.clear(); }
 
@@ -57,6 +70,11 @@ class SendFence {
   /// `newest_` is cleared when it reaches this size, because ended sessions are not removed from it one by
   /// one.
   static constexpr std::size_t senders_max = 65'536;
+
+  std::uint64_t& record_of(const Request& send) {
+    if (newest_.size() >= senders_max) clear();
+    return newest_[{send.origin.session, send.queue}];
+  }
 
   /// The highest request number that was proposed, for each session and queue.
   std::map<std::pair<SessionId, QueueId>, std::uint64_t> newest_;

@@ -283,7 +283,7 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
 PEERQ_INLINE void ShardRunner::deliver_send(const RequestPointer& request) {
   const engine::Reply& reply = request->reply;
   const bool is_full = reply.code == errc::queue_full || std::ranges::any_of(reply.items, found_queue_full);
-  if (is_full) {
+  if (is_full && senders.blocks(request->queue)) {
     batcher.fence.withdraw(*request);
     if (senders.wait_again(pointer_as<SendRequest>(request))) return;
   }

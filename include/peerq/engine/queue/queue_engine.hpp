@@ -106,6 +106,8 @@ class QueueEngine {
   bool remembers(const Origin& origin) const;
   /// Whether a retry of this send, with so many messages, is answered without being run (S86).
   bool has_answered(const Origin& origin, std::size_t messages) const;
+  /// The highest number above `origin`'s under which its session has stored a message in `queue`, or 0 (S61).
+  std::uint64_t later_send(const Origin& origin, QueueId queue) const;
   /// What a parent tells of its handover, with up to `max` groups after the given name.
   /// **Errors** queue_not_found, queue_deleted.
   Result<HandoverReport> handover(QueueId queue, std::string_view after, std::size_t max, WallTime now) const;
@@ -395,6 +397,11 @@ bool QueueEngine<T>::remembers(const Origin& origin) const {
 template <Tables T>
 bool QueueEngine<T>::has_answered(const Origin& origin, std::size_t messages) const {
   return sessions_.has_answered(origin, messages);
+}
+
+template <Tables T>
+std::uint64_t QueueEngine<T>::later_send(const Origin& origin, QueueId queue) const {
+  return sessions_.later_send(origin, queue);
 }
 
 template <Tables T>

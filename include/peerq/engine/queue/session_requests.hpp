@@ -109,12 +109,41 @@ class SessionRequests {
     return row && origin.sequence <= row->forgotten;
   }
 
+  /// Returns the highest number above `origin`'s whose reply names a new message of the queue or topic, or 0.
+  /// Replies are evicted from the lowest number up, so none is missing unless `origin` itself is forgotten.
+  std::uint64_t later_send(const Origin& origin, QueueId queue_id) const {
+    const QueueContext* const queue = queues_.find(queue_id);
+    if (queue == nullptr) return 0;
+    const auto is_new = [&](const ItemReply& item) { return names_new_message(queue->config, item); };
+    const SessionReplyRow::Key end{origin.session, limits::session_request_max + 1};
+    SessionReplyRow::Key at{origin.session, origin.sequence};
+    std::uint64_t later = 0;
+    while (at.sequence < limits::session_request_max) {
+      const auto kept = tables_.template first<SessionReplyRow>({at.session, at.sequence + 1}, end);
+      if (!kept) break;
+      at = kept->key;
+      StoredReply stored;
+      if (decode_row(as_bytes(kept->row.reply), stored) && std::ranges::any_of(stored.items, is_new))
+        later = at.sequence;
+    }
+    return later;
+  }
+
   bool may_be_due() const noexcept { return table_.may_be_due(entry_.lease_now()); }
   LeaseTime next_due() const { return table_.next_timer(); }
 
  private:
   /// The `detail` of a stored reply whose settlement still has `count` more items to do (S44).
   static constexpr std::string_view unfinished = "unfinished";
+
+  /// A stored reply does not name its command, so the message's id must tell. A transaction, or a command
+  /// that names a message by its id, therefore counts as a send. A publish has the id of its first copy.
+  static bool names_new_message(const QueueConfig& config, const ItemReply& item) {
+    const bool is_publish = item.matched_queues() != 0;
+    if (item.code != errc::ok || item.deduplicated || is_publish != config.topic.is_topic) return false;
+    if (!is_publish) return item.id.incarnation == config.id;
+    return std::ranges::contains(config.topic.subscribers, item.id.incarnation, &Subscriber::queue);
+  }
 
   [[gnu::noinline]] Admission admit_in_session(const Command& command, Reply& reply) {
     StoredReply stored;

@@ -157,6 +157,9 @@ class QueueMachineOver final
   bool has_answered(const engine::Origin& origin, std::size_t messages) override {
     return read(&Engine::has_answered, origin, messages) || this->is_poisoned();
   }
+  std::uint64_t later_send(const engine::Origin& origin, QueueId queue) override {
+    return read(&Engine::later_send, origin, queue);
+  }
   Result<engine::HandoverReport> handover(QueueId queue, std::string_view after, std::size_t max,
                                           WallTime now) override {
     return read(&Engine::handover, queue, after, max, now);

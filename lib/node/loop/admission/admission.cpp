@@ -282,8 +282,9 @@ PEERQ_INLINE std::optional<Error> Admission::dispatch(const RequestPointer& requ
   if (request->origin.session.value != 0) {
     sessions_.touch(*request);
     // If the session has a stored reply, skip the remaining checks. The retry gets that reply even if the
-    // disk or the queue has since become full or empty.
-    request->answered = machine->remembers(request->origin);
+    // disk or the queue has since become full or empty. An overtaken send stores nothing either.
+    request->answered =
+        machine->remembers(request->origin) || shard_.batcher.fence.arrives_overtaken(*request, *machine);
     if (shard_.stop_if_damaged()) return shard_.replica.stopped;  // a stopped shard has freed `*queue`
     if (request->answered) {
       shard_.intake.push(request);

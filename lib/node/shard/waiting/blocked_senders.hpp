@@ -75,6 +75,8 @@ class BlockedSenders {
   /// Forgets all reserved capacity. Call it only when no send is waiting.
   void reset();
 
+  /// Returns whether the queue has `Overflow::block`.
+  bool blocks(QueueId queue) const;
   /// Returns whether any send or transaction waits for this queue.
   bool has_waiting(QueueId queue) const;
   /// Returns the total payload size of all waiting sends.
@@ -89,7 +91,6 @@ class BlockedSenders {
     engine::Depth reserved;
   };
 
-  bool blocks(QueueId queue) const;
   void count_needs(SendRequest& send) const;
   Error check_limits(const SendRequest& send) const;
   bool fits(const WaitQueue& queue, const SendRequest& send) const;
