@@ -54,30 +54,42 @@ class SendFence {
 
   /// Returns the highest request number of the send's session and queue, or 0 if none is known.
   std::uint64_t newest(const Request& send) const {
-    const auto found = newest_.find({send.origin.session, send.queue});
-    return found != newest_.end() ? found->second : 0;
+    if (const auto found = recent_.find(sender_of(send)); found != recent_.end()) return found->second;
+    const auto found = older_.find(sender_of(send));
+    return found != older_.end() ? found->second : 0;
   }
 
   /// Call it when the send has found a blocking queue full. If no later send was proposed, the fence forgets
   /// the sender, so that the earlier sends that wait for room do not count as overtaken.
   void withdraw(const Request& send) {
-    if (newest(send) == send.origin.sequence) newest_.erase({send.origin.session, send.queue});
+    if (newest(send) == send.origin.sequence) record_of(send) = 0;
   }
 
-  void clear() noexcept { newest_.clear(); }
+  void clear() noexcept {
+    recent_.clear();
+    older_.clear();
+  }
 
  private:
-  /// `newest_` is cleared when it reaches this size, because ended sessions are not removed from it one by
-  /// one.
-  static constexpr std::size_t senders_max = 65'536;
+  using Sender = std::pair<SessionId, QueueId>;
+
+  /// Ended sessions are not removed one by one. Instead, `recent_` replaces `older_` at this size. That is
+  /// far more than the entries in flight can hold, so a sender is forgotten only after its sends were
+  /// applied.
+  static constexpr std::size_t recent_senders_max = 32'768;
+
+  static Sender sender_of(const Request& send) noexcept { return {send.origin.session, send.queue}; }
 
   std::uint64_t& record_of(const Request& send) {
-    if (newest_.size() >= senders_max) clear();
-    return newest_[{send.origin.session, send.queue}];
+    if (const auto found = recent_.find(sender_of(send)); found != recent_.end()) return found->second;
+    const std::uint64_t known = newest(send);
+    if (recent_.size() >= recent_senders_max) older_ = std::exchange(recent_, {});
+    return recent_.emplace(sender_of(send), known).first->second;
   }
 
-  /// The highest request number that was proposed, for each session and queue.
-  std::map<std::pair<SessionId, QueueId>, std::uint64_t> newest_;
+  /// The highest request number that was proposed, for each session and queue; 0 if it is not known.
+  std::map<Sender, std::uint64_t> recent_;
+  std::map<Sender, std::uint64_t> older_;
 };
 
 /// **Thread** the shard's strand.

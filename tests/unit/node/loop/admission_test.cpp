@@ -325,11 +325,30 @@ TEST_CASE("the send fence stops a send behind a later one of the same session an
   numbered_by_caller->in_order = false;
   CHECK_FALSE(fence.is_overtaken(*numbered_by_caller));
 
+  fence.withdraw(*numbered(4));
+  CHECK(fence.is_overtaken(*numbered(4)));
   fence.withdraw(*numbered(5));
   CHECK_FALSE(fence.is_overtaken(*numbered(4)));
   CHECK(fence.is_overtaken(*numbered(3, 2, 1)));
   fence.clear();
   CHECK_FALSE(fence.is_overtaken(*numbered(3, 2, 1)));
+}
+
+TEST_CASE("the send fence forgets only the senders that have been idle for longest (S61)") {
+  SendFence fence;
+  const auto send = RoutedShards::send({10}, QueueId(1));
+  send->in_order = true;
+  const auto is_overtaken = [&](std::uint64_t session, std::uint64_t sequence) {
+    send->origin = {SessionId(session), sequence, PrincipalId()};
+    return fence.is_overtaken(*send);
+  };
+  std::size_t forgotten = 0;
+  for (std::uint64_t session = 1; session <= 100'000; ++session) {
+    is_overtaken(session, 2);
+    if (session > 10'000 && !is_overtaken(session - 10'000, 1)) ++forgotten;
+  }
+  CHECK(forgotten == 0);
+  CHECK_FALSE(is_overtaken(1, 1));
 }
 
 /// The memory shard of a peer is a home.
