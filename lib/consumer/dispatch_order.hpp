@@ -44,7 +44,7 @@ struct Held {
   /// The source of the handler's stop token. It has no state if the handler takes no token.
   std::stop_source stop{std::nostopstate};
 
-  // Guarded by the driver's mutex. None of these flags is ever reset.
+  // Guarded by the driver's mutex.
   /// No other handler may run beside its own.
   bool runs_alone = false;
   /// A handler has taken it.

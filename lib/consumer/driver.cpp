@@ -166,7 +166,9 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
       if (const auto self = weak.lock()) self->contain([&] { self->lose(held); });
     });
   }
-  const std::size_t free_slots = intake_.slots() - std::min(intake_.slots(), occupancy());
+  // No message may outlast an earlier one when the window closes.
+  const std::size_t free_slots =
+      order_.first_ahead() != nullptr ? 0 : intake_.slots() - std::min(intake_.slots(), occupancy());
   SteadyTime check_leases_at = SteadyTime::never();
   const Held* last_ahead = nullptr;
   for (std::size_t i = 0; i < arrived.size(); ++i) {

@@ -62,6 +62,8 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
   WorkerDriver& operator=(const WorkerDriver&) = delete;
 
   const Queue& queue() const noexcept { return queue_; }
+  /// Null until the first receive has ended.
+  const std::shared_ptr<LeaseKeeper>& leases() const noexcept { return leases_; }
 
  protected:
   using Lock = std::unique_lock<std::mutex>;
@@ -113,6 +115,8 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
               bool may_commit = false);
   /// Ends a job that the program settles by itself. Its lease is still extended.
   void let_go(const HeldPtr& held);
+  /// Undoes `take` for a job that has not reached the program, and returns its message unseen.
+  void take_back(const HeldPtr& held);
   /// Ends the job's turn, and returns whether `finish` would let its delete wait.
   bool may_delay_delete(Held& held);
   /// Sends the deletes that wait, and returns the messages that do. `keeps_lone` spares one that waits for
@@ -136,8 +140,6 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
   const HeldSet& held() const noexcept { return held_; }
   WorkerIntake& intake() noexcept { return intake_; }
   DispatchOrder& order() noexcept { return order_; }
-  /// Null until the first receive has ended.
-  const std::shared_ptr<LeaseKeeper>& leases() const noexcept { return leases_; }
   /// It also guards the fields of a derived class, and is taken before the lease keeper's mutex.
   std::mutex& mutex() const noexcept { return mutex_; }
 

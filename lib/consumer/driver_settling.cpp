@@ -64,6 +64,13 @@ void WorkerDriver::let_go(const HeldPtr& held) {
   pass_fate_on(*held, fate);
 }
 
+void WorkerDriver::take_back(const HeldPtr& held) {
+  --progress_.running;
+  pass_fate_on(*held, MessageFate::returned);
+  held->begun = false;
+  release({held});
+}
+
 /// Under the lock.
 void WorkerDriver::begin_settlement(const HeldPtr& held) {
   held->settled = true;

@@ -90,6 +90,17 @@ bool LoopWorker::erase_later(const LoopPtr& loop, const Delivery& delivery) {
   return true;
 }
 
+bool LoopWorker::give_back(const HeldPtr& job) {
+  Lock lock(mutex());
+  if (!job->is_running()) return false;
+  contain([&] {
+    Lock own = std::move(lock);
+    take_back(job);
+    advance(own);
+  });
+  return true;
+}
+
 void LoopWorker::end_loop(JobLoop& loop) {
   contain([&] {
     Lock lock(mutex());
@@ -149,7 +160,7 @@ void LoopWorker::serve(Taker& taker) {
   while (!taker.result && startable() > 0) {
     const HeldPtr job = take();
     if (job == nullptr) continue;
-    taker.result = LoopJob{job, leases()};
+    taker.result = LoopJob{job, taker.worker};
     // Its group's next lease does not wait for it, because nothing tells when the program has settled it.
     order().finish_if_last(*job);
     end_job_of(*taker.loop);

@@ -43,11 +43,13 @@ struct JobLoop {
 };
 using LoopPtr = std::shared_ptr<JobLoop>;
 
-/// The lease of `held` is extended until the caller tells `leases` to forget it. Both are null if no message
-/// has arrived in time.
+class LoopWorker;
+
+/// The lease of `held` is extended until the caller tells the worker's `leases` to forget it. Both are null
+/// if no message has arrived in time.
 struct LoopJob {
   HeldPtr held;
-  std::shared_ptr<LeaseKeeper> leases;
+  std::shared_ptr<LoopWorker> worker;
 };
 
 /// **Thread** any. Answers run on any thread, possibly inside the call.
@@ -63,6 +65,8 @@ class LoopWorker final : public WorkerDriver {
   void erase(const LoopPtr& loop, const Delivery& delivery, SettleAnswer answer);
   /// Returns whether the message will be deleted in a batch. Otherwise the caller must call `erase`.
   bool erase_later(const LoopPtr& loop, const Delivery& delivery);
+  /// Releases a job that has not reached the program. False if it no longer counts as running.
+  bool give_back(const HeldPtr& job);
   /// Ends the loop's last job and its slot, and flushes.
   void end_loop(JobLoop& loop);
 

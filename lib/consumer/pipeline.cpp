@@ -103,17 +103,6 @@ void ConsumerPipeline::post_handler_task() {
   run_on_callback_lane(node(), [self = shared()] { self->contain([&self] { self->call_executor(); }); });
 }
 
-bool ConsumerPipeline::probe_executor() {
-  {
-    const std::lock_guard lock(mutex());
-    if (progress().is_stopping || std::exchange(has_probed_, true)) return false;
-    if (scheduled_ != 0) return true;
-    scheduled_ = 1;
-  }
-  contain([this] { post_handler_task(); });
-  return true;
-}
-
 // Receiving
 
 /// Several standing receives share the handlers. Unless a message is waiting for it, each handler that has

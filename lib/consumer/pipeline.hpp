@@ -86,11 +86,11 @@ class ConsumerPipeline final : public WorkerDriver {
   ConsumerStatistics statistics() const;
   Result<void> status() const;
   bool is_stopping() const;
-  /// Whether the calling thread is the event loop on which the handlers start.
-  bool is_on_loop() const noexcept { return loop_.is_caller() && !node().is_simulated(); }
-  /// Makes sure that the executor has a task to run, so that a pool can show its second thread. False if that
-  /// has been tried before, or the consumer is stopping.
-  bool probe_executor();
+  /// Whether the calling thread is the event loop on which the handlers start, or may be: an executor of
+  /// unknown kind counts as one.
+  bool is_on_loop() const noexcept {
+    return with_.options.executor_kind != ExecutorKind::pool && loop_.is_caller() && !node().is_simulated();
+  }
 
  private:
   class CoroutineCall;
@@ -142,7 +142,6 @@ class ConsumerPipeline final : public WorkerDriver {
   bool is_paused_ = false;
   /// The timer of `watch_executor` has been set.
   bool watches_executor_ = false;
-  bool has_probed_ = false;
   /// The timer of `watch_interrupted` has been set.
   bool watching_ = false;
   /// The timer that calls `abandon_requests` has been set.

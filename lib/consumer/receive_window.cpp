@@ -19,7 +19,7 @@ constexpr Duration planned_wait_max = Duration(ReceiveWindow::hold_max) * 3 / 4;
 /// Nothing needs to extend such a lease while its message or its delete waits.
 constexpr Milliseconds long_lease_min{1'000};
 constexpr std::chrono::seconds known_options_age_max{1};
-/// A crash may cost a waiting message its first attempt, and its second may still run beside other jobs.
+/// A crash costs a waiting message an attempt. The next may still run beside other jobs, and the last alone.
 constexpr std::uint32_t spare_attempts_min = 3;
 /// Workers that take turns with each other can each get a few messages of one group in a row.
 constexpr std::size_t lone_group_run = 64;

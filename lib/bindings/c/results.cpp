@@ -109,7 +109,7 @@ Items::~Items() {
   guarded(nullptr, [this] {
     std::map<QueueId, std::vector<Delivery>> left;
     for (const Item& item : list) {
-      if (!item.lease) continue;
+      if (!item.lease || item.lease->give_back_to_worker()) continue;
       const Delivery& delivery = item.lease->delivery();
       left[detail::Access::state(delivery)->queue->id].push_back(delivery);
     }

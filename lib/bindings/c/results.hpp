@@ -18,18 +18,25 @@ class Lease {
   /// `keeper` may be null.
   Lease(Delivery delivery, std::shared_ptr<detail::LeaseKeeper> keeper);
   explicit Lease(detail::LoopJob job)
-      : delivery_(job.held->delivery), keeper_(std::move(job.leases)), held_(std::move(job.held)) {}
+      : delivery_(job.held->delivery),
+        keeper_(job.worker->leases()),
+        held_(std::move(job.held)),
+        worker_(std::move(job.worker)) {}
   Lease(Lease&&) noexcept = default;
   Lease& operator=(Lease&&) = delete;
   ~Lease() { stop_keeping(); }
 
   const Delivery& delivery() const noexcept { return delivery_; }
   void stop_keeping() const;
+  /// Returns whether its worker will release it, so that a flush waits for that.
+  bool give_back_to_worker() const { return worker_ != nullptr && worker_->give_back(held_); }
 
  private:
   Delivery delivery_;
   std::shared_ptr<detail::LeaseKeeper> keeper_;
   detail::HeldPtr held_;
+  /// Null unless it is the job of a loop.
+  SharedWorker worker_;
 };
 
 /// The queue that a message was received from.

@@ -29,6 +29,8 @@
 #include <vector>
 
 #include "api/node_state.hpp"
+#include "call/tasks.hpp"
+#include "consumer/loop_worker.hpp"
 #include "peerq/peerq.hpp"
 #include "sim/scenario.hpp"
 #include "support/environment.hpp"
@@ -139,11 +141,51 @@ Workload random_workload(QueueType type, Priorities priorities, Random& random) 
 
 // Workers
 
-enum class WorkerKind : std::uint8_t { consumer_on_node, consumer_on_client };
+enum class WorkerKind : std::uint8_t { consumer_on_node, consumer_on_client, loops_on_client };
+
+/// The loops of a worker in C or Python.
+class WorkerLoops : public std::enable_shared_from_this<WorkerLoops> {
+ public:
+  WorkerLoops(SimRig& rig, const Queue& queue, std::function<void(const Delivery&)> handler)
+      : rig_(rig),
+        worker_(
+            std::make_shared<detail::LoopWorker>(detail::with_consumer_role(queue), detail::WorkerOptions())),
+        handler_(std::move(handler)) {}
+  ~WorkerLoops() { worker_->stop(); }
+
+  void ask(const detail::LoopPtr& loop) {
+    worker_->next(loop, {}, [weak = weak_from_this(), loop](const Result<detail::LoopJob>& job) {
+      if (const auto self = weak.lock(); self && job) self->run_later(loop, job->held);
+    });
+  }
+
+ private:
+  void run_later(const detail::LoopPtr& loop, const detail::HeldPtr& job) {
+    rig_.after(0ns, node::while_alive(*this, [loop, job](WorkerLoops& self) { self.run(loop, job); }));
+  }
+  void run(const detail::LoopPtr& loop, const detail::HeldPtr& job) {
+    if (job == nullptr) return ask(loop);
+    handler_(job->delivery);
+    if (worker_->erase_later(loop, job->delivery)) return ask(loop);
+    worker_->erase(loop, job->delivery, [weak = weak_from_this(), loop](const Error&) {
+      if (const auto self = weak.lock()) self->run_later(loop, nullptr);
+    });
+  }
+
+  SimRig& rig_;
+  const std::shared_ptr<detail::LoopWorker> worker_;
+  const std::function<void(const Delivery&)> handler_;
+};
 
 /// Starts a worker of the queue "jobs", with the default window. It stops when the result is destroyed.
 std::shared_ptr<void> start_worker(WorkerKind kind, SimRig& rig, const Workload& workload,
                                    std::function<void(const Delivery&)> handler) {
+  if (kind == WorkerKind::loops_on_client) {
+    auto loops = std::make_shared<WorkerLoops>(rig, rig.client_queue("jobs"), std::move(handler));
+    for (std::uint32_t i = 0; i < workload.concurrency; ++i)
+      loops->ask(std::make_shared<detail::JobLoop>(detail::LoopOptions{.wait = 20s, .is_worker = true}));
+    return loops;
+  }
   ConsumerOptions options{.concurrency = workload.concurrency};
   if (workload.has_executor) options.executor = [&rig](Task task) { rig.after(0ns, std::move(task)); };
   const Queue queue = kind == WorkerKind::consumer_on_node ? rig.queue("jobs") : rig.client_queue("jobs");
@@ -443,7 +485,8 @@ void check_rounds(const Workload& workload, const History& history) {
 }
 
 void check_random_workloads(QueueType type, Priorities priorities) {
-  const WorkerKind kind = GENERATE(WorkerKind::consumer_on_node, WorkerKind::consumer_on_client);
+  const WorkerKind kind =
+      GENERATE(WorkerKind::consumer_on_node, WorkerKind::consumer_on_client, WorkerKind::loops_on_client);
   const std::uint64_t runs = (type == QueueType::fifo ? 4 : 12) / (is_sanitized ? 4 : 1);
   const std::uint64_t first_seed = number_from_environment("PEERQ_SEED", 1);
   for (std::uint64_t seed = first_seed; seed != first_seed + runs; ++seed) {
