@@ -451,13 +451,17 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
  * visibility_timeout, and may_wait_longer, which lets an idle client add an hour to the wait to save
  * traffic. Set it if the loop just calls again after an empty wait.
  *
+ * The consumers of one service and queue form one worker if they agree in visibility_timeout, prefetch,
+ * isolate_last_attempts and process. A job that may be crashing runs alone in its worker (S71), unless
+ * isolate_last_attempts is false. If other processes run the jobs, give each a number as the option process.
+ *
  * A message that was received ahead returns as if it had not been leased (S110) when:
  * - the loop does not ask for it within 50 ms;
  * - the same process sends or publishes a message of a higher priority, or any message if the queue's
  *   deduplication_mode is keep_first or keep_last;
  * - the consumer is freed, the service is closed, or the process exits;
  * - the same service reads the queue's statistics, purges or pauses it, receives from it or starts another
- *   consumer of it. A receive waits up to 100 ms for the message to return, but peerq_receive_start and
+ *   worker of it. A receive waits up to 100 ms for the message to return, but peerq_receive_start and
  *   calls with a `wait_ms` of 0 do not block.
  *
  * Its attempt number and the queue's counter `received` have then risen. Its receive count and `redelivered`
@@ -468,12 +472,11 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
  * attempt. A running loop notices a change of that option within a second. A message also takes two commits
  * if the loop did not come back within 50 ms of its previous ack, if the lease is shorter than 1 s, or if
  * the queue has a rate limit or several spread partitions. In a FIFO queue, only a message of another group
- * can be received ahead.
+ * can be received ahead. Where groups or weighted priorities take turns, that needs the option worker.
  *
- * With the option worker, the consumer also has a window, as a C++ Consumer does (S126), and the option
- * prefetch fixes its size. Those of one service and queue share it if these options and visibility_timeout
- * are equal. Unlike the single message above, it may be used in a queue with max_receives, but never in a
- * FIFO queue or a unique mode. With it, peerq_consumer_next can end at once even if `wait_ms` is 0. */
+ * The option worker says that the loop does nothing between its jobs. It then has a window, as a C++ Consumer
+ * does (S126), whose size the option prefetch fixes. Unlike the single message above, the window is also used
+ * in a queue with max_receives. With it, peerq_consumer_next can end at once even if `wait_ms` is 0. */
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
 /** Like peerq_receive_quick. It logs a warning before it returns a job that may have killed earlier processes

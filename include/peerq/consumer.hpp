@@ -59,10 +59,9 @@ struct ConsumerOptions {
   /// failures and exceptions thrown by this function always do. **Thread** any, one call at a time.
   std::function<void(const Error&)> on_error = {};
   /// Runs a message's last attempt (`max_receives`) alone if the previous one may have ended in a crash, so
-  /// that a job that kills the process takes no others to the dead-letter queue. The consumer first waits for
-  /// its running handlers, except those that have lost their lease, and then takes one message at a time
-  /// until an ordinary one arrives. Other consumers are not affected. Turn it off if handlers wait for each
-  /// other.
+  /// that a job that kills the process takes no others to the dead-letter queue. The consumer that keeps the
+  /// message first waits for its running handlers, except those that have lost their lease. Other consumers
+  /// go on. Turn it off if handlers wait for each other.
   ///
   /// A last attempt still runs concurrently if it is also the first, if the previous one failed in this
   /// consumer, or if the message was sent after this consumer started and has been nacked with a reason.

@@ -4,6 +4,7 @@ Also the window of a worker (S126).
 """
 
 import asyncio
+import collections
 import contextlib
 import itertools
 import threading
@@ -142,6 +143,18 @@ class ReceiveAhead(ServiceCase):
             if number % 7 == 6:
                 time.sleep(0.05)
         self.assertEqual(list(handled.values()), [[(number, 1) for number in range(10)]] * 3)
+
+    def test_a_loop_that_ends_after_five_jobs_starves_no_sixth_group(self):
+        for kind in ("standard", "fifo"):
+            jobs = self.service.queue(kind, type=kind)
+            for group in "abcdef":
+                jobs.send_batch(["job"] * 10, group_id=group)
+            turns = collections.Counter()
+            for _ in range(6):
+                for message in itertools.islice(jobs.consume(), 5):
+                    with message:
+                        turns[message.group_id] += 1
+            self.assertEqual(turns, dict.fromkeys("abcdef", 5))
 
     def test_it_keeps_its_id_after_a_break(self):
         for mode, expected in (("keep_first", "old"), ("keep_last", "new")):
@@ -405,6 +418,25 @@ class Window(ServiceCase):
             if attempts == [1] * 20:
                 break
         self.assertEqual((leased, attempts), ([6], [1] * 20))
+
+    def test_a_prefetch_keeps_the_order_of_fifo_groups_through_every_way_to_settle(self):
+        def handler(message):
+            number = int(message.text)
+            leased.append(self.counts().in_flight)
+            if number % 7 == 3 and message.receive_count == 1:
+                return message.nack(delay=0)
+            handled[message.group_id].append(number)
+            if number % 7 == 5:
+                message.ack()
+
+        jobs = self.filled(0, type="fifo")
+        handled, leased = {group: [] for group in "abc"}, []
+        for group in handled:
+            jobs.send_batch(map(str, range(20)), group_id=group)
+        jobs.work(handler, concurrency=2, prefetch=5, idle_timeout=0)
+        self.assertEqual(list(handled.values()), [list(range(20))] * 3)
+        self.assertIn(max(leased), range(3, 8))
+        self.assertEqual((self.counts().deleted, self.counts().redelivered), (60, 9))
 
     def test_it_stays_closed_with_a_prefetch_of_0_or_two_attempts(self):
         def handler(message):

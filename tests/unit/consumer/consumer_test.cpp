@@ -146,6 +146,35 @@ TEST_CASE("S71 after three expired leases in a row, a consumer names each job an
   CHECK(named == (expired == 3 ? 4 : 0));
 }
 
+TEST_CASE("S71 a worker keeps a last attempt only beside jobs that cannot have caused the crash") {
+  const bool follows_crash = GENERATE(false, true);
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = node.create_queue("jobs", {.max_receives = 3}).value();
+  REQUIRE(queue.send("last"));
+  lose_leases(simulation, queue, 1);
+  const Delivery last = queue.receive().value().at(0);
+  REQUIRE(queue.send("slow"));
+  lose_leases(simulation, queue, follows_crash ? 1 : 0);
+  std::vector<std::string> started;
+  int times_leased = 0;
+  const auto post = [&simulation](Task task) { simulation.scheduler().after(0ns, std::move(task)); };
+  const Consumer consumer(queue, {.concurrency = 2, .executor = post}, [&](const Delivery& job) {
+    started.emplace_back(job.body());
+    if (job.body() != "slow") return;
+    REQUIRE(last.extend(1ms));
+    simulation.run_for(2s);
+    for (int look = 0; look < 20; ++look) {
+      simulation.run_for(37ms);
+      times_leased += queue.statistics().value().in_flight == 2 ? 1 : 0;
+    }
+    CHECK(started.size() == 1);
+  });
+  simulation.run_for(5s);
+  CHECK((follows_crash ? times_leased <= 2 : times_leased == 20));
+  CHECK(started == std::vector<std::string>{"slow", "last"});
+}
+
 TEST_CASE("S71 a consumer dead-letters a job after ten expired leases, but only if they are in a row") {
   const int expired = GENERATE(9, 10);
   testkit::Simulation simulation;
