@@ -1,9 +1,10 @@
 /* Lets a program count its calls of fdatasync and make them slow, hang or fail. Python uses it through
- * ctypes. */
+ * ctypes. For any other program, PEERQ_SYNC_DELAY_US sets the delay. */
 
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -13,6 +14,11 @@ static atomic_int begun;
 static atomic_int delay_us;
 static atomic_int are_hanging;
 static atomic_int are_failing;
+
+__attribute__((constructor)) static void read_delay(void) {
+  const char* const text = getenv("PEERQ_SYNC_DELAY_US");
+  if (text != NULL) delay_us = (int)strtol(text, NULL, 10);
+}
 
 PEERQ_EXPORT int syncs_begun(void) { return begun; }
 

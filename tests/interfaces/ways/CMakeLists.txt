@@ -67,3 +67,28 @@ add_test(NAME "ways: each default is right, or the call is refused (S9, S14, S16
 set_tests_properties(
   "ways: each default is right, or the call is refused (S9, S14, S16, S77, S89, S100, S109)"
   PROPERTIES LABELS python TIMEOUT 600)
+
+# The table of cases for every kind of worker (see jobs.py), and the programs that run its jobs.
+add_executable(peerq_job_runner_cpp job_runner.cpp)
+peerq_target(peerq_job_runner_cpp)
+target_link_libraries(peerq_job_runner_cpp PRIVATE peerq::peerq)
+
+add_executable(peerq_job_runner_c job_runner.c)
+set_target_properties(peerq_job_runner_c PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
+target_compile_options(peerq_job_runner_c PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
+target_link_libraries(peerq_job_runner_c PRIVATE peerq::c Threads::Threads)
+
+# peerq_jobs_test(<name> <class of jobs.py>)
+function(peerq_jobs_test name class)
+  add_test(NAME "ways: ${name}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/jobs.py" ${class})
+  set(environment "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>" "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>"
+    "PEERQ_TEST_CPP_RUNNER=$<TARGET_FILE:peerq_job_runner_cpp>"
+    "PEERQ_TEST_C_RUNNER=$<TARGET_FILE:peerq_job_runner_c>"
+    "PEERQ_TEST_SYNC_CONTROL=$<TARGET_FILE:preload_sync_control>")
+  set_tests_properties("ways: ${name}" PROPERTIES LABELS python TIMEOUT 600 ENVIRONMENT "${environment}")
+endfunction()
+
+peerq_jobs_test("every worker keeps turns, order and attempts, and stops cleanly (S26, S29, S61, S110, S126)"
+  Windows)
+peerq_jobs_test("every worker runs a job that may crash alone, and one process drains for it (S71)" Isolation)
+peerq_jobs_test("every worker judges a job by its own transaction (S76, S94)" Transactions)
