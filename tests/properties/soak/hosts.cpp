@@ -8,17 +8,27 @@
 // the window is wide (S126). Every acknowledged job must be handled, and none may be delivered again after
 // its consumer has stopped without an error, which acknowledges its deletes. In the first, the host and the
 // other processes die in turn. In the second, the fatal job kills each process that gets it, and
-// `max_receives` is 3: it must be the only job that is parked.
+// `max_receives` is 3: it must be the only job that is parked. If the C library is built, both trials run
+// again with a C loop in place of each consumer.
+//
+// The first trial reports how many messages a kill left leased on average, and fails if they were few.
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <climits>
+#include <functional>
 #include <future>
+#include <initializer_list>
+#include <memory>
 #include <optional>
 #include <random>
+#include <string>
+#include <string_view>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "adapters/storage/directory_lock.hpp"
@@ -29,6 +39,10 @@
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
+
+#ifdef PEERQ_TEST_C_LOOPS
+#include "peerq.h"
+#endif
 
 namespace peerq::soak_hosts {
 namespace {
@@ -225,8 +239,11 @@ class Trial {
 constexpr std::size_t consumer_count = 3;
 constexpr std::size_t quick_jobs_max = std::size_t{1} << 24;
 constexpr std::uint64_t jobs_per_batch = 1'000;
-/// A window counts as wide when a handler has had this many jobs from one receive.
+/// A window counts as wide when a handler has had this many jobs from one receive, or a C loop this many in a
+/// row without a wait.
 constexpr std::uint64_t wide_receive = 32;
+/// Without a window, a kill leaves one or two messages leased.
+constexpr std::uint64_t leased_per_kill_min = 16;
 constexpr std::uint32_t poison_attempts = 3;
 /// A poisonous job takes two leases to be parked, so there is only one for this many runs.
 constexpr std::uint64_t runs_per_poison = 20;
@@ -260,14 +277,24 @@ struct WindowLedger {
   std::atomic<bool> stops_sending{false};
 };
 
-void send_batch_of_jobs(const Queue& queue, WindowLedger& ledger) {
+void send_batch_of_jobs(WindowLedger& ledger, const std::function<void(const std::vector<Message>&)>& send) {
   const std::uint64_t first = ledger.next_job.fetch_add(jobs_per_batch);
   if (first + jobs_per_batch > quick_jobs_max) throw std::runtime_error("the ledger is full");
   std::vector<Message> batch;
   batch.reserve(jobs_per_batch);
   for (std::uint64_t job = first; job < first + jobs_per_batch; ++job) batch.push_back({std::to_string(job)});
-  queue.send_all(batch).value();
+  send(batch);
   for (std::uint64_t job = first; job < first + jobs_per_batch; ++job) ledger.jobs[job].is_sent = true;
+}
+
+/// May kill the process. `width` is what `wide_receive` is compared with.
+void run_quick_job(QuickJob& job, std::uint64_t width, const WindowLedger& ledger, Fate& fate) {
+  if (job.is_poison || (width >= wide_receive && fate.fuse != 0 && --fate.fuse == 0)) {
+    job.is_poison = ledger.max_receives != 0;
+    fate.has_died = true;
+    crash::kill_hard(::getpid());
+  }
+  job.is_handled = true;
 }
 
 /// Runs a consumer until it has handled a batch of jobs, or has found none for a while.
@@ -284,12 +311,7 @@ void consume_batch_of_jobs(const Queue& queue, WindowLedger& ledger, Fate& fate)
     // The leases of one receive end at the same nanosecond.
     const SteadyTime ends = detail::Access::state(delivery)->deadline();
     width = std::exchange(lease_end, ends) == ends ? width + 1 : 1;
-    if (job.is_poison || (width >= wide_receive && fate.fuse != 0 && --fate.fuse == 0)) {
-      job.is_poison = ledger.max_receives != 0;
-      fate.has_died = true;
-      crash::kill_hard(::getpid());
-    }
-    job.is_handled = true;
+    run_quick_job(job, width, ledger, fate);
     handled.emplace_back(&job, delivery.attempt());
   };
   Consumer consumer(queue, {.on_error = [&](const Error&) { has_errors = true; }}, handle);
@@ -313,7 +335,8 @@ void drain_backlogs(const std::string& directory, WindowLedger& ledger, Fate& fa
     const bool sends = !ledger.stops_sending;
     const QueueStatistics counts = queue.statistics().value();
     if (!sends && counts.ready + counts.in_flight == 0) break;
-    if (sends && counts.ready < jobs_per_batch) send_batch_of_jobs(queue, ledger);
+    if (sends && counts.ready < jobs_per_batch)
+      send_batch_of_jobs(ledger, [&](const std::vector<Message>& batch) { queue.send_all(batch).value(); });
     consume_batch_of_jobs(queue, ledger, fate);
   }
   ledger.parked = queue.statistics().value().parked;
@@ -323,10 +346,137 @@ void drain_backlogs(const std::string& directory, WindowLedger& ledger, Fate& fa
   throw;
 }
 
+#ifdef PEERQ_TEST_C_LOOPS
+/// `drain_backlogs` through the C interface. It acknowledges no deletes, because a C loop only logs their
+/// errors.
+class CLoop {
+ public:
+  static void drain_backlogs(const std::string& directory, WindowLedger& ledger, Fate& fate) try {
+    CLoop(ledger, fate).drain(directory);
+  } catch (const std::exception&) {
+    ++ledger.failed_workers;
+    throw;
+  }
+
+ private:
+  template <class T>
+  using Owned = std::unique_ptr<T, void (*)(T*)>;
+
+  CLoop(WindowLedger& ledger, Fate& fate) : ledger_(ledger), fate_(fate) {}
+
+  void need(int code) const {
+    if (code != PEERQ_OK) throw std::runtime_error(peerq_error_text(error_));
+  }
+
+  Owned<peerq_options> options(std::initializer_list<std::pair<const char*, std::string>> values) {
+    Owned<peerq_options> made(nullptr, peerq_options_free);
+    need(peerq_options_new(std::out_ptr(made), &error_));
+    for (const auto& [name, value] : values)
+      need(peerq_options_set(made.get(), name, value.c_str(), &error_));
+    return made;
+  }
+
+  void drain(const std::string& directory) {
+    need(peerq_open(directory.c_str(), nullptr, std::out_ptr(service_), &error_));
+    const std::string max_receives =
+        ledger_.max_receives == 0 ? "none" : std::to_string(ledger_.max_receives);
+    const auto declared = options({{"visibility_timeout", "2s"}, {"max_receives", max_receives}});
+    need(peerq_declare_queue(service_.get(), "jobs", declared.get(), std::out_ptr(queue_), &error_));
+    for (;;) {
+      const bool sends = !ledger_.stops_sending;
+      const QueueStatistics counts = statistics();
+      if (!sends && counts.ready + counts.in_flight == 0) break;
+      if (sends && counts.ready < jobs_per_batch) send_batch();
+      consume_batch();
+    }
+    ledger_.parked = statistics().parked;
+    need(peerq_close(service_.get(), &error_));
+  }
+
+  QueueStatistics statistics() {
+    Owned<peerq_record> record(nullptr, peerq_record_free);
+    need(peerq_queue_statistics(queue_.get(), std::out_ptr(record), &error_));
+    const auto count = [&](const char* name) {
+      return std::stoull(peerq_record_get(record.get(), name, nullptr));
+    };
+    QueueStatistics counts;
+    counts.ready = count("ready");
+    counts.in_flight = count("in_flight");
+    counts.parked = count("parked");
+    return counts;
+  }
+
+  void send_batch() {
+    send_batch_of_jobs(ledger_, [this](const std::vector<Message>& batch) {
+      std::vector<const void*> bodies;
+      std::vector<std::size_t> sizes;
+      for (const Message& message : batch) {
+        bodies.push_back(message.body.data());
+        sizes.push_back(message.body.size());
+      }
+      need(peerq_send_batch(queue_.get(), bodies.data(), sizes.data(), nullptr, batch.size(), nullptr,
+                            nullptr, &error_));
+    });
+  }
+
+  void consume_batch() {
+    Owned<peerq_consumer> consumer(nullptr, peerq_consumer_free);
+    const auto consuming = options({{"worker", "true"}, {"wait", "50ms"}});
+    need(peerq_consumer_new(queue_.get(), consuming.get(), std::out_ptr(consumer), &error_));
+    peerq_call* unfinished = nullptr;
+    for (std::uint64_t count = 0; count < jobs_per_batch; ++count) {
+      const Owned<peerq_message> message = next(*consumer);
+      if (!message) break;
+      if (peerq_message_receive_count(message.get()) > 1) ++ledger_.redelivered;
+      std::size_t size = 0;
+      const auto* const body = static_cast<const char*>(peerq_message_body(message.get(), &size));
+      run_quick_job(ledger_.jobs.at(std::stoull(std::string(body, size))), width_, ledger_, fate_);
+      need(peerq_consumer_ack_later(consumer.get(), message.get(), INT_MAX, &unfinished, &error_));
+    }
+    need(peerq_consumer_flush(consumer.get(), INT_MAX, &unfinished, &error_));
+  }
+
+  /// Null if there is no job for a while.
+  Owned<peerq_message> next(peerq_consumer& consumer) {
+    Owned<peerq_message> message(nullptr, peerq_message_free);
+    Owned<peerq_call> call(nullptr, peerq_call_free);
+    need(peerq_consumer_next(&consumer, std::out_ptr(message), nullptr, nullptr, /*wait_ms=*/0,
+                             std::out_ptr(call), &error_));
+    width_ = call ? 0 : width_ + 1;
+    if (!call) return message;
+    Owned<peerq_results> results(nullptr, peerq_results_free);
+    need(peerq_call_finish(call.get(), std::out_ptr(results), &error_));
+    if (peerq_results_count(results.get()) > 0) message.reset(peerq_results_take_message(results.get(), 0));
+    return message;
+  }
+
+  WindowLedger& ledger_;
+  Fate& fate_;
+  peerq_error* error_ = nullptr;
+  Owned<peerq_service> service_{nullptr, peerq_service_free};
+  Owned<peerq_queue> queue_{nullptr, peerq_queue_free};
+  std::uint64_t width_ = 0;
+};
+#endif
+
+struct WorkerKind {
+  /// It begins the kind's words in the last line.
+  std::string_view prefix;
+  void (*drain_backlogs)(const std::string& directory, WindowLedger& ledger, Fate& fate);
+  bool acknowledges_deletes;
+};
+
+constexpr std::array worker_kinds{
+    WorkerKind{.prefix = "", .drain_backlogs = drain_backlogs, .acknowledges_deletes = true},
+#ifdef PEERQ_TEST_C_LOOPS
+    WorkerKind{.prefix = "c_", .drain_backlogs = CLoop::drain_backlogs, .acknowledges_deletes = false},
+#endif
+};
+
 class WindowTrial {
  public:
-  WindowTrial(std::string directory, std::uint64_t seed, std::uint32_t max_receives)
-      : directory_(std::move(directory)), random_(seed) {
+  WindowTrial(const WorkerKind& kind, std::string directory, std::uint64_t seed, std::uint32_t max_receives)
+      : kind_(kind), directory_(std::move(directory)), random_(seed) {
     ledger_->max_receives = max_receives;
   }
 
@@ -371,7 +521,7 @@ class WindowTrial {
   void replace_workers() {
     for (std::size_t index = 0; index < consumer_count; ++index) {
       if (workers_[index]) continue;
-      workers_[index].emplace([&] { drain_backlogs(directory_, *ledger_, ledger_->fates[index]); });
+      workers_[index].emplace([&] { kind_.drain_backlogs(directory_, *ledger_, ledger_->fates[index]); });
     }
   }
 
@@ -401,6 +551,7 @@ class WindowTrial {
         .reset();
   }
 
+  const WorkerKind kind_;
   const std::string directory_;
   std::mt19937_64 random_;
   const test::SharedWithForks<WindowLedger> ledger_;
@@ -409,18 +560,25 @@ class WindowTrial {
 };
 
 /// Returns the trials' part of the last line.
-std::string run_window_trials(crash::SoakProgram& program, const std::string& folder, std::uint64_t runs) {
-  WindowTrial kills(folder + "/windows", program.seed(), 0);
+std::string run_window_trials(crash::SoakProgram& program, const WorkerKind& kind, const std::string& folder,
+                              std::uint64_t runs) {
+  WindowTrial kills(kind, fmt::format("{}/{}windows", folder, kind.prefix), program.seed(), 0);
   for (std::uint64_t run = 1; run <= runs; ++run) {
     kills.kill(/*is_host=*/false);
     kills.kill(/*is_host=*/true);
     program.progress(fmt::format("{} kills each of consumers and hosts with wide windows", run));
   }
   kills.finish();
-  if (kills.ledger().acknowledged_deletes == 0) throw std::runtime_error("no delete was acknowledged");
+  if (kind.acknowledges_deletes && kills.ledger().acknowledged_deletes == 0)
+    throw std::runtime_error("no delete was acknowledged");
+  // What a dead process had leased is delivered again.
+  const std::uint64_t leased_per_kill = kills.ledger().redelivered / (2 * runs);
+  if (leased_per_kill < leased_per_kill_min)
+    throw std::runtime_error(fmt::format("the windows were narrow: a kill left {} leases", leased_per_kill));
   std::uint64_t parked = 0;
   if (runs >= runs_per_poison) {
-    WindowTrial poisons(folder + "/poisons", program.seed(), poison_attempts);
+    WindowTrial poisons(kind, fmt::format("{}/{}poisons", folder, kind.prefix), program.seed(),
+                        poison_attempts);
     for (std::uint64_t poison = 1; poison <= runs / runs_per_poison; ++poison) {
       poisons.poison();
       program.progress(fmt::format("{} poisonous jobs", poison));
@@ -428,8 +586,11 @@ std::string run_window_trials(crash::SoakProgram& program, const std::string& fo
     poisons.finish();
     parked = poisons.ledger().parked;
   }
-  return fmt::format(" window_kills {} redelivered {} acknowledged_deletes {} parked_poisons {}", 2 * runs,
-                     kills.ledger().redelivered.load(), kills.ledger().acknowledged_deletes.load(), parked);
+  std::string words = fmt::format(" {0}window_kills {1} {0}leased_per_kill {2} {0}parked_poisons {3}",
+                                  kind.prefix, 2 * runs, leased_per_kill, parked);
+  if (kind.acknowledges_deletes)
+    words += fmt::format(" acknowledged_deletes {}", kills.ledger().acknowledged_deletes.load());
+  return words;
 }
 
 }  // namespace
@@ -454,7 +615,9 @@ int run(int count, char** arguments) {
   std::uint64_t violations = 0;
   try {
     // These come first, because the other trial ends with a node in this process, which must not fork then.
-    if (window_runs > 0) windows = run_window_trials(program, scratch.path(), window_runs);
+    for (const WorkerKind& kind : worker_kinds) {
+      if (window_runs > 0) windows += run_window_trials(program, kind, scratch.path(), window_runs);
+    }
     while (trial.kills() < cycles) {
       resumes.push_back(trial.kill_host(trial.kills() + 2 <= cycles));
       program.progress(fmt::format("{} kills", trial.kills()));
