@@ -2,8 +2,10 @@
 // The order in which a worker starts the messages that it holds: in order of arrival, and within a FIFO
 // group one at a time (S42).
 
+#include <algorithm>
 #include <cstddef>
 #include <deque>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -120,8 +122,14 @@ class DispatchOrder {
   bool drop_if_waiting(const HeldPtr& held, std::size_t keep);
   /// Removes every message that has not begun, except the first `keep` ready ones; those of a lease in order.
   std::vector<HeldPtr> drop_waiting(std::size_t keep);
-  /// Moves the first ready message that must run alone to the front and returns it, or null.
-  HeldPtr promote_lone();
+  /// Moves the first ready message that matches to the front and returns it, or null.
+  template <class Matches>
+  HeldPtr promote(Matches matches) {
+    const auto found = std::ranges::find_if(ready_, matches);
+    if (found == ready_.end()) return nullptr;
+    std::rotate(ready_.begin(), found, std::next(found));
+    return ready_.front();
+  }
   /// The number of FIFO groups with at least one held message.
   std::size_t groups() const noexcept { return groups_.size(); }
 

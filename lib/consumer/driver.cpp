@@ -214,7 +214,7 @@ void WorkerDriver::drop_surplus() {
     const auto has_begun = [](const HeldPtr& held) { return held->begun; };
     const auto begun = static_cast<std::size_t>(std::ranges::count_if(held_, has_begun)) - progress_.leaving;
     kept = intake_.slots() - std::min(intake_.slots(), begun);
-  } else if (const HeldPtr lone = order_.promote_lone()) {
+  } else if (const HeldPtr lone = order_.promote(&Held::runs_alone)) {
     kept = intake_.isolation().may_keep(lone->delivery, held_) ? 1 : 0;
   }
   release(order_.drop_waiting(kept));
@@ -234,7 +234,7 @@ void WorkerDriver::close_window() {
 
 void WorkerDriver::flush_window(bool keeps_lone) {
   flush_deletes();
-  const bool has_lone = keeps_lone && progress_.running > 0 && order_.promote_lone() != nullptr;
+  const bool has_lone = keeps_lone && progress_.running > 0 && order_.promote(&Held::runs_alone) != nullptr;
   const HeldList waiting = order_.drop_waiting(has_lone ? 1 : 0);
   if (!waiting.empty()) intake_.window().close();
   release(waiting);

@@ -33,7 +33,7 @@ void LoopWorker::next(const LoopPtr& loop, std::stop_token stop,
                                        std::move(stop), std::move(answer));
   Lock lock(mutex());
   takers_.push_back(std::move(taker));
-  if (!std::exchange(loop->is_active, true)) {
+  if (!loop->has_ended && !std::exchange(loop->is_slot, true)) {
     ++loops_;
     read_options_if_due(time);
   }
@@ -104,7 +104,8 @@ bool LoopWorker::give_back(const HeldPtr& job) {
 void LoopWorker::end_loop(JobLoop& loop) {
   contain([&] {
     Lock lock(mutex());
-    if (std::exchange(loop.is_active, false)) --loops_;
+    loop.has_ended = true;
+    if (std::exchange(loop.is_slot, false)) --loops_;
     end_job_of(loop);
     begin_flush(/*keeps_lone=*/true);
     advance(lock);
@@ -114,7 +115,6 @@ void LoopWorker::end_loop(JobLoop& loop) {
 void LoopWorker::advance(Lock& lock) {
   // Several threads may share a loop.
   intake().set_slots(std::max(loops_, progress().running + takers_.size()));
-  if (flush_deadline_) flush_window(/*keeps_lone=*/true);
   drop_surplus();
   std::vector<TakerPtr> answered;
   bool is_polled = false;
@@ -123,7 +123,7 @@ void LoopWorker::advance(Lock& lock) {
     if (taker->result) answered.push_back(taker);
     is_polled = is_polled || (!taker->result && !taker->is_receiving);
   }
-  std::erase_if(takers_, [](const TakerPtr& taker) { return taker->result.has_value(); });
+  if (flush_deadline_) flush_window(/*keeps_lone=*/true);
   // A message may have been received for a call that was stopped.
   const auto was_stopped = [](const TakerPtr& taker) { return taker->result->error() == errc::cancelled; };
   if (order().ready() > 0 && std::ranges::any_of(answered, was_stopped)) begin_flush(/*keeps_lone=*/true);
@@ -136,14 +136,16 @@ void LoopWorker::advance(Lock& lock) {
   if (is_polled) check_at(now() + taker_poll);
   std::optional<Requests> requests = plan();
   erasing_.clear();
+  // Only now, so that `give_up` still finds them after a failed allocation.
+  std::erase_if(takers_, [](const TakerPtr& taker) { return taker->result.has_value(); });
   lock.unlock();
-  for (Task& task : tasks) task();
-  if (requests) submit(std::move(*requests));
   for (const TakerPtr& taker : answered) {
     if (const Result<LoopJob>& job = *taker->result; job && job->held != nullptr)
       warn_if_job_may_crash(queue(), job->held->delivery);
     taker->answer(std::move(*taker->result));
   }
+  for (Task& task : tasks) task();
+  if (requests) submit(std::move(*requests));
 }
 
 /// Under the lock. Sets the result of the call, if it has one now.
@@ -157,7 +159,16 @@ void LoopWorker::serve(Taker& taker) {
   } else if (progress().is_stopping) {
     taker.result = progress().status;
   }
-  while (!taker.result && startable() > 0) {
+  // The message of its own receive has no limit on its wait, and no flush is about it.
+  const bool has_own = std::exchange(taker.has_received, false) &&
+                       order().promote([](const HeldPtr& held) { return !held->ahead; }) != nullptr;
+  while (!taker.result && (has_own || !flush_deadline_) && startable() > 0) {
+    // A loop may have paused for longer than the leases of a fixed window could be extended.
+    const Held& first = order().next();
+    if (!has_own && !first.ahead && now() >= Access::state(first.delivery)->loss_time()) {
+      begin_flush(/*keeps_lone=*/false);
+      break;
+    }
     const HeldPtr job = take();
     if (job == nullptr) continue;
     taker.result = LoopJob{job, taker.worker};
@@ -165,10 +176,16 @@ void LoopWorker::serve(Taker& taker) {
     order().finish_if_last(*job);
     end_job_of(*taker.loop);
     taker.loop->job = job;
-    if (!taker.loop->is_active) end_job_of(*taker.loop);
+    if (taker.loop->has_ended) end_job_of(*taker.loop);
   }
-  const bool waits_for_jobs = intake().isolation().is_on() && progress().running > 0;
-  if (!taker.result && waits_for_jobs && now() >= taker.until) taker.result = LoopJob();
+  if (taker.result || !intake().isolation().is_on() || now() < taker.until) return;
+  if (std::ranges::any_of(held(), [this](const HeldPtr& job) { return is_working(*job) && !job->lost; }))
+    taker.result = LoopJob();
+}
+
+/// Under the lock. A loop need not come back after it has settled or freed its message.
+bool LoopWorker::is_working(const Held& job) const {
+  return job.is_running() && leases()->watches(job) && !may_be_settled(job.delivery);
 }
 
 /// A receive must not overtake a release, whose messages come first in the queue. Nor may a refill overtake
@@ -182,9 +199,11 @@ std::optional<PlannedReceive> LoopWorker::choose_receive() {
     is_refilling_ = refill.has_value();
     return refill;
   }
-  if (order().ready() > 0) return std::nullopt;
-  const auto lacking = std::ranges::find_if(
-      takers_, [](const TakerPtr& taker) { return !taker->is_receiving && !taker->loop->is_receiving; });
+  // The next message of a group is about to become ready.
+  if (order().ready() > 0 || (order().groups() > 0 && progress().leaving > 0)) return std::nullopt;
+  const auto lacking = std::ranges::find_if(takers_, [](const TakerPtr& taker) {
+    return !taker->result && !taker->is_receiving && !taker->loop->is_receiving;
+  });
   if (lacking == takers_.end() && (erasing_.empty() || is_flushed_)) return std::nullopt;
   auto plan = begin_receive(lacking != takers_.end() ? ReceiveFor::one_loop : ReceiveFor::prompt_loop);
   if (!plan) return plan;
@@ -212,17 +231,18 @@ void LoopWorker::note_receive(Lock& /*lock*/, const PlannedReceive& plan,
   if (plan.purpose != ReceiveFor::one_loop) return;
   Taker& taker = *static_cast<Taker*>(plan.asker.get());
   taker.is_receiving = false;
+  taker.has_received = result && !result->empty();
   if (taker.result || result.error() == errc::cancelled) return;
   if (!result) taker.result = result.error();
-  if (result && result->empty()) taker.result = LoopJob();
+  if (result && result->empty() && order().ready() == 0) taker.result = LoopJob();
 }
 
-/// A loop need not come back after it has settled or freed its message. Its job then ends one poll later,
-/// which gives the settlement time to commit before a job that may crash the process.
+/// A job that was settled or freed ends one poll later, which gives its settlement time to commit before a
+/// job that may crash the process.
 void LoopWorker::note_check(SteadyTime time) {
   HeldList ended;
   for (const HeldPtr& job : held()) {
-    if (!job->is_running() || (leases()->watches(*job) && !may_be_settled(job->delivery))) continue;
+    if (!job->is_running() || is_working(*job)) continue;
     job->ends_at = std::min(job->ends_at, time + taker_poll);
     if (time >= job->ends_at) ended.push_back(job);
   }

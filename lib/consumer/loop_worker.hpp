@@ -30,8 +30,9 @@ struct LoopOptions {
 /// Its fields are guarded by the mutex of its worker.
 struct JobLoop {
   const LoopOptions options;
-  /// From its first `next` until `end_loop`.
-  bool is_active = false;
+  /// It is a slot from its first `next` until `end_loop`, which may come first.
+  bool is_slot = false;
+  bool has_ended = false;
   /// Its last job, which may have ended.
   HeldPtr job = {};
   /// When its last delete ended, until it asks again.
@@ -91,6 +92,8 @@ class LoopWorker final : public WorkerDriver {
     UniqueFunction<void(Result<LoopJob>)> answer;
     /// It has a receive of its own, and gets no job before that has ended.
     bool is_receiving = false;
+    /// That receive has just ended.
+    bool has_received = false;
     std::optional<Result<LoopJob>> result = {};
   };
   using TakerPtr = std::shared_ptr<Taker>;
@@ -103,6 +106,7 @@ class LoopWorker final : public WorkerDriver {
   void report(const Error& error) override;
 
   void serve(Taker& taker);
+  bool is_working(const Held& job) const;
   void end_job_of(JobLoop& loop);
   bool is_flushing() const;
   bool begin_flush(bool keeps_lone);
