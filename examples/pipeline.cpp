@@ -5,6 +5,7 @@
 #include <iostream>
 #include <peerq/peerq.hpp>
 #include <sstream>
+#include <string>
 
 int main() try {
   auto node = peerq::Node::open_in_memory().value();
@@ -13,10 +14,14 @@ int main() try {
   auto words = node.declare_queue("words", small).value();
   auto lengths = node.declare_queue("lengths", small).value();
 
+  // A long line has more words than their queue can hold. So each step passes on a few, and puts the rest of
+  // the line back, which takes the room of the line that it deletes.
   peerq::Consumer split(lines, [&](const peerq::Delivery& line, const std::stop_token& stop) {
     auto step = peerq::Transaction().erase(line);
     std::istringstream text{std::string(line.body())};
-    for (std::string word; text >> word;) step.send(words, word);
+    std::string word;
+    for (int i = 0; i < 8 && text >> word; ++i) step.send(words, word);
+    if (text.good()) step.send(lines, text.view().substr(static_cast<std::size_t>(text.tellg())));
     node.transact(step, {.wait_for_room = true, .stop = stop}).value();
   });
   peerq::Consumer measure(
@@ -29,6 +34,9 @@ int main() try {
       lengths, [&](const peerq::Delivery& length) { letters += std::stoi(std::string(length.body())); });
 
   for (int i = 0; i < 200; ++i) lines.send("the quick brown fox").value();  // waits while the queue is full
+  std::string long_line;
+  for (int i = 0; i < 1'000; ++i) long_line += "word ";
+  lines.send(long_line).value();
   for (auto* stage : {&split, &measure, &add}) stage->drain().value();
   std::cout << letters << " letters\n";
 } catch (const std::exception& error) {

@@ -128,13 +128,17 @@ enum {
    * that starts at 1 s and doubles. On a full disk, it returns without its reason. Options: reason;
    * quiet, which omits the library's warning; and either `cause` or `exit_status`.
    *
-   * Those two say how the job was interrupted, and need the message, not just its receipt:
+   * Without those two, the last transaction that was to ack the message decides (S94). If it found a queue
+   * full whose overflow is "block", the attempt does not count, and the call first pauses for less than a
+   * second. If it is too large for a limit and acks no other message, the message is rejected with that
+   * reason. This needs the message, not just its receipt, and so do the following, except "counted":
+   * - The causes "held_back" and "too_large" have those two effects after any other transaction of the job.
+   * - The cause "counted" makes the attempt count in any case. Use it for a job that ran out of time.
    * - The cause "stopped" means that the program is shutting down. The attempt does not count.
    * - The cause "unstarted" means that the message was prefetched, and no handler has seen it. It returns as
    *   if it had not been leased.
    * - The cause "cancelled" means a shutdown or a time limit. The attempt counts, except at the message's
    *   first cancellation in this process.
-   * - The cause "held_back" is described at peerq_transaction_held_back.
    * - The cause "crashed" means that another process ran the job, and died. The attempt counts, and the lease
    *   expires after the delay, so that consumers can stop a job that keeps crashing.
    * - `exit_status` means that the job is ending the process with this status. The attempt counts, unless
@@ -393,11 +397,12 @@ int peerq_transaction_publish(peerq_transaction* transaction, peerq_topic* topic
 int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options* options,
                              peerq_results** results, peerq_error** error);
 void peerq_transaction_free(peerq_transaction* transaction);
-/** 1 if its last commit failed only because a queue whose overflow is "block" had no room yet. A job that
- * ends for this reason uses no attempt if it is settled with PEERQ_FAIL and the cause "held_back". That call
- * first pauses for up to a third of a second. For a message that this transaction was to ack, the cause can
- * be left out if the option `reason` is absent or is the text of the commit's error. */
+/** 1 if its last commit failed only because a queue whose overflow is "block" had no room yet. It tells a job
+ * when to give PEERQ_FAIL the cause "held_back". */
 int peerq_transaction_held_back(const peerq_transaction* transaction);
+/** 1 if its last commit, or a send since then, failed because it is too large for a limit, however empty its
+ * queues are. It tells a job when to give PEERQ_FAIL the cause "too_large". */
+int peerq_transaction_too_large(const peerq_transaction* transaction);
 
 /** These start the batch calls above, or a commit, without blocking. */
 int peerq_send_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,

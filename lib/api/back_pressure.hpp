@@ -1,36 +1,53 @@
 #pragma once
-// Records that a transaction failed only because a queue with `Overflow::block` had no room yet. The error
-// code does not show this, and the rules of failed jobs depend on it (S94).
+// Records why a job's last transaction was refused. The error code does not always show this, and the rules
+// of failed jobs depend on it (S94).
 
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <utility>
 
 #include "peerq/base/errc.hpp"
+#include "peerq/transaction.hpp"
 
 namespace peerq::detail {
 
-/// The error of the last transaction if that was back-pressure, and otherwise `ok`. **Thread** any.
+struct RefusedTransaction {
+  enum class Cause : std::uint8_t {
+    none,           ///< It has not failed, or for another cause.
+    back_pressure,  ///< A queue with `Overflow::block` had no room yet.
+    too_large,      ///< It exceeds a limit, however empty its queues are.
+  };
+
+  Error error = {};
+  Cause cause = Cause::none;
+};
+
+/// What has become of the last transaction. **Thread** any.
 class BackPressureRecord {
  public:
-  void set(const Error& error) {
-    auto copy = error == errc::ok ? nullptr : std::make_unique<const Error>(error);
+  void set(const RefusedTransaction& refusal) {
+    const bool is_kept = refusal.cause != RefusedTransaction::Cause::none;
+    auto copy = is_kept ? std::make_unique<const RefusedTransaction>(refusal) : nullptr;
     const std::lock_guard lock(mutex_);
-    error_ = std::move(copy);
+    refusal_ = std::move(copy);
   }
-  bool is_set() const {
+  RefusedTransaction::Cause cause() const {
     const std::lock_guard lock(mutex_);
-    return error_ != nullptr;
+    return refusal_ != nullptr ? refusal_->cause : RefusedTransaction::Cause::none;
   }
-  Error get() const {
+  Error error() const {
     const std::lock_guard lock(mutex_);
-    return error_ != nullptr ? *error_ : Error();
+    return refusal_ != nullptr ? refusal_->error : Error();
   }
 
  private:
   mutable std::mutex mutex_;
-  std::unique_ptr<const Error> error_;
+  std::unique_ptr<const RefusedTransaction> refusal_;
 };
+
+/// Records the error of a transaction that could not be built. `callers_record` may be null.
+void record_unbuilt(const Transaction& transaction, const Error& error, BackPressureRecord* callers_record);
 
 /// A transaction writes to the records of the messages that it deletes. One that this thread starts within
 /// this scope also writes to `record`.

@@ -425,6 +425,13 @@ enum class OwnSettlement : std::uint8_t {
   nack,
 };
 
+/// What became of a message. This decides about the later messages of its FIFO group (S44).
+enum class MessageFate : std::uint8_t {
+  removed,   ///< Deleted or dead-lettered; its successors are still leased.
+  returned,  ///< Back in the queue with its successors.
+  unknown,   ///< It may be delivered again; its successors must be released.
+};
+
 Attributes attributes_of(const port::MessageView& message);
 
 /// A received message that has more than a body. **Thread** any.
@@ -478,6 +485,8 @@ struct DeliveryState {
   std::atomic<bool> is_kept{false};
   /// Whether an accessor of the `Delivery` was called; see `release_if_unread`.
   std::atomic<bool> is_read{false};
+  /// Empty until this process has seen a settlement of the message succeed.
+  std::atomic<std::optional<MessageFate>> settled_as{};
   /// Written by the transactions of its job.
   BackPressureRecord back_pressure;
 
@@ -485,6 +494,11 @@ struct DeliveryState {
     OwnSettlement seen = own_settlement.load();
     while (seen < attempt && !own_settlement.compare_exchange_weak(seen, attempt)) {
     }
+  }
+
+  /// The first success counts: a delete after a nack does not lease the successors again.
+  void note_settled(MessageFate fate) noexcept {
+    if (!settled_as.load()) settled_as.store(fate);
   }
 
   /// The end of the lease by this process's clock; never later than the deadline in the log.

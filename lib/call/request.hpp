@@ -266,8 +266,9 @@ struct SettleRequest final : Request {
 /// The reason why a transaction got `queue_full`. The values are part of the protocol.
 enum class FullCause : std::uint8_t {
   unknown,        ///< The transaction has not been refused.
-  lasting,        ///< The transaction can never fit, or the full queue does not block.
+  lasting,        ///< The full queue does not block.
   back_pressure,  ///< The transaction only has to wait for a queue with `Overflow::block`.
+  never_fits,     ///< The transaction exceeds a queue's capacity. A server of 0.6.0 says `lasting`.
 };
 
 /// The state that `BlockedSenders` keeps for an admitted transaction.

@@ -75,10 +75,9 @@ bool note_job_cancellation(const Delivery& delivery) {
   return true;
 }
 
-bool counts_as_attempt(const FailedJob& job, const Delivery& delivery) {
-  if (job.end == JobEnd::cancelled) return !note_job_cancellation(delivery);
-  if (job.end == JobEnd::crashed) return true;
-  return job.end == JobEnd::failed && !is_held_back_job(delivery, job.reason);
+bool counts_as_attempt(JobEnd end, const Delivery& delivery) {
+  if (end == JobEnd::cancelled) return !note_job_cancellation(delivery);
+  return end == JobEnd::crashed || end == JobEnd::counted;
 }
 
 /// Divides the timeout of a queue among the requests that return its messages.
@@ -119,7 +118,8 @@ struct JobReturn {
   FailedJob job;
   UniqueFunction<void(ReturnedJobs)> answer;
   ReturnedJobs results;
-  /// Positions of the messages that are still to be nacked, and to be released.
+  /// Positions of the messages that are still to be rejected, nacked and released.
+  std::vector<std::size_t> to_reject = {};
   std::vector<std::size_t> to_nack = {};
   std::vector<std::size_t> to_release = {};
 
@@ -156,7 +156,7 @@ void release_free_jobs(std::unique_ptr<JobReturn> work, std::span<const Millisec
 void log_held_back_job(const Queue& queue, const Delivery& delivery, std::uint32_t retry,
                        std::string_view reason) {
   if (retry < first_logged_free_retry || !std::has_single_bit(retry)) return;
-  std::string cause = Access::state(delivery)->back_pressure.get().detail;
+  std::string cause = Access::state(delivery)->back_pressure.error().detail;
   if (cause.empty()) cause = reason.empty() ? "its transaction finds a queue full" : reason;
   Access::handle(queue)->node->warn(
       fmt::format("queue {}: message {} has returned {} times without using an attempt: {}", queue.name(),
@@ -208,6 +208,27 @@ void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
     nack_counted_jobs(std::move(rest));
   };
   nack_quietly(queue, deliveries, options, std::move(nacked));
+}
+
+/// One at a time, because their reasons may differ. A message that a full disk cannot reject is nacked.
+void reject_oversized_jobs(std::unique_ptr<JobReturn> work) {
+  if (work->to_reject.empty()) return nack_counted_jobs(std::move(work));
+  const std::size_t position = work->to_reject.front();
+  work->to_reject.erase(work->to_reject.begin());
+  const Delivery delivery = work->deliveries[position];
+  const BackPressureRecord& last = Access::state(delivery)->back_pressure;
+  const bool is_recorded = last.cause() == RefusedTransaction::Cause::too_large;
+  const std::string reason = is_recorded ? last.error().text() : work->job.reason;
+  const Queue queue = work->time.for_settling();
+  auto rejected = [owned = std::move(work), position](const Result<Deleted>& result) mutable {
+    if (result.error() == errc::storage_full) {
+      owned->to_nack.push_back(position);
+    } else if (!result) {
+      owned->results[position] = result.error();
+    }
+    reject_oversized_jobs(std::move(owned));
+  };
+  queue.reject_async(delivery, reason, std::move(rejected), RunOn::any_thread);
 }
 
 /// A nack would restart the count of expired leases, so each lease is shortened to the backoff instead. Only
@@ -268,19 +289,21 @@ std::uint32_t FreeRetries::count(MessageId id) {
   return ++counts_[id];
 }
 
-bool is_held_back_job(const Delivery& delivery, std::string_view reason, const Error& error) {
-  const Error recorded = Access::state(delivery)->back_pressure.get();
-  if (recorded == errc::ok) return false;
-  // Another call of the job may have failed with the same code.
-  if (error == recorded.code && (error.detail.empty() || error.detail == recorded.detail)) return true;
-  if (reason.empty() || reason == name_of(recorded.code) || reason.ends_with(text_of(recorded.code)))
-    return true;
-  return !recorded.detail.empty() && reason.contains(recorded.detail);
+JobEnd resolve_job_end(const Delivery& delivery, JobEnd stated) {
+  if (stated != JobEnd::failed && stated != JobEnd::held_back && stated != JobEnd::too_large) return stated;
+  const DeliveryState& state = *Access::state(delivery);
+  const OwnSettlement own = state.own_settlement.load();
+  if (own == OwnSettlement::nack || own == OwnSettlement::reject || counts_release(delivery))
+    return JobEnd::counted;
+  if (stated != JobEnd::failed) return stated;
+  const RefusedTransaction::Cause cause = state.back_pressure.cause();
+  if (cause == RefusedTransaction::Cause::back_pressure) return JobEnd::held_back;
+  return cause == RefusedTransaction::Cause::too_large ? JobEnd::too_large : JobEnd::counted;
 }
 
 JobEnd job_end_of_exit(std::uint8_t status) {
   const bool names_signal = status > 128 && status < 128 + NSIG;
-  return status == 0 || names_signal ? JobEnd::stopped : JobEnd::failed;
+  return status == 0 || names_signal ? JobEnd::stopped : JobEnd::counted;
 }
 
 void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries, FailedJob job,
@@ -291,17 +314,21 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
                                                     .answer = std::move(answer),
                                                     .results = ReturnedJobs(deliveries.size(), Returned())});
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
-    auto& positions = counts_as_attempt(work->job, deliveries[i]) ? work->to_nack : work->to_release;
-    positions.push_back(i);
+    const JobEnd end = resolve_job_end(deliveries[i], work->job.end);
+    if (end == JobEnd::too_large) {
+      work->to_reject.push_back(i);
+    } else {
+      (counts_as_attempt(end, deliveries[i]) ? work->to_nack : work->to_release).push_back(i);
+    }
     work->attempts.push_back({deliveries[i].id(), deliveries[i].receive_count(), deliveries[i].attempt(),
                               !may_be_settled(deliveries[i])});
   }
-  if (work->to_nack.empty() || work->job.delay) return nack_counted_jobs(std::move(work));
+  if (work->to_nack.empty() || work->job.delay) return reject_oversized_jobs(std::move(work));
   if (!work->job.is_quiet) {
     for (const std::size_t position : work->to_nack)
       log_failed_job(queue, deliveries[position], work->job.reason);
   }
-  if (work->job.end != JobEnd::crashed) return nack_counted_jobs(std::move(work));
+  if (work->job.end != JobEnd::crashed) return reject_oversized_jobs(std::move(work));
   const Queue reading = work->time.for_reading_policy();
   read_queue_options(reading, [owned = std::move(work)](const Result<QueueOptions>& options) mutable {
     expire_crashed_jobs(std::move(owned), options.value_or(QueueOptions()));

@@ -9,7 +9,6 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "peerq/queue.hpp"
@@ -17,7 +16,7 @@
 namespace peerq::detail {
 
 enum class JobEnd : std::uint8_t {
-  /// The attempt counts, unless `is_held_back_job`.
+  /// The handler has returned or thrown a failure. Its last transaction decides; see `resolve_job_end`.
   failed,
   /// A shutdown or a time limit ended the job, and the caller cannot tell which. The message's first
   /// cancellation in this process is free, and later ones count.
@@ -26,19 +25,24 @@ enum class JobEnd : std::uint8_t {
   stopped,
   /// No handler has seen the message, so it returns as if it had not been leased (S110).
   unstarted,
-  /// The job failed only because of back-pressure, so it is retried after a pause, and the attempt is free.
+  /// The job's last transaction met back-pressure, so it is retried after a pause, and the attempt is free.
   held_back,
   /// The process that ran the job has died, and this one holds its lease. The attempt counts, and the lease
   /// expires after the backoff, so that it counts as a crash too (S71).
   crashed,
+  /// The attempt counts, whatever the job's transactions have met, as after a time limit.
+  counted,
+  /// The job's last transaction is too large for a limit. A retry cannot help, so the message is rejected.
+  too_large,
 };
 
 /// For a job that ended its process: 0, and 128 plus the number of a signal, mean a shutdown.
 JobEnd job_end_of_exit(std::uint8_t status);
 
-/// Whether the job has failed only because of back-pressure: its last transaction met back-pressure, and
-/// the job passes on that very error or gives no reason. `error` is what the handler returned or threw.
-bool is_held_back_job(const Delivery& delivery, std::string_view reason, const Error& error = {});
+/// Turns `failed` into `held_back`, `too_large` or `counted`, by the record of the job's last transaction. A
+/// caller that knows of a transaction outside that record states one of the three itself. A job that has lost
+/// its lease, or has nacked or rejected its message, is `counted` in any case. Other ends stay as they are.
+JobEnd resolve_job_end(const Delivery& delivery, JobEnd stated);
 
 /// Every consumer calls this before it runs a job. A job that kills its process cannot be logged afterwards,
 /// so this logs a job that `is_crash_suspect`.

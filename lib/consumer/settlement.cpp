@@ -23,11 +23,10 @@ bool is_failure(const Outcome& outcome) {
 bool is_removal(OwnSettlement own) { return own >= OwnSettlement::erase && own <= OwnSettlement::reject; }
 
 /// For a handler that did not say whether it succeeded.
-Outcome implied_outcome(const Delivery& delivery, OwnSettlement own, Interruption interruption) {
+Outcome implied_outcome(OwnSettlement own, Interruption interruption) {
   if (interruption == Interruption::consumer_stopped) return release;
   if (interruption == Interruption::lease_lost) return retry(lost_lease_reason);
   if (own != OwnSettlement::transaction) return done;
-  if (Access::state(delivery)->back_pressure.is_set()) return retry();
   return retry("the handler's transaction did not take effect");
 }
 
@@ -85,7 +84,8 @@ void return_message(const Delivery& delivery, FailedJob job, SettlementAnswer an
 auto on_rejected(const Delivery& delivery, const std::string& reason, SettlementAnswer answer) {
   return [delivery, reason, answer = std::move(answer)](const Result<Deleted>& result) mutable {
     if (result.error() == errc::storage_full)
-      return return_message(delivery, {.reason = reason}, std::move(answer), result.error());
+      return return_message(delivery, {.end = JobEnd::counted, .reason = reason}, std::move(answer),
+                            result.error());
     on_deleted(delivery, std::move(answer))(result);
   };
 }
@@ -108,7 +108,7 @@ void apply_outcome(const Queue& queue, const Delivery& delivery, const Decision&
                             std::move(answer));
     case Outcome::Kind::retry: break;
   }
-  FailedJob job{.end = decision.is_held_back ? JobEnd::held_back : JobEnd::failed, .reason = outcome.reason};
+  FailedJob job{.end = decision.is_held_back ? JobEnd::held_back : JobEnd::counted, .reason = outcome.reason};
   if (outcome.delay >= Milliseconds(0)) job.delay = outcome.delay;
   return_message(delivery, std::move(job), std::move(answer));
 }
@@ -127,14 +127,16 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerE
   if (verdict.exception && !was_stopped) {
     decision.outcome = retry(text_of_exception(verdict.exception));
   } else {
-    decision.outcome =
-        verdict.outcome ? *verdict.outcome : implied_outcome(delivery, decision.own, interruption);
+    decision.outcome = verdict.outcome ? *verdict.outcome : implied_outcome(decision.own, interruption);
   }
+  bool is_too_large = false;
   if (decision.outcome.kind == Outcome::Kind::retry) {
     const Error error = verdict.exception ? error_in_exception(verdict.exception) : verdict.error;
-    std::string_view reason;
-    if (!verdict.is_unexplained) reason = decision.outcome.reason;
-    decision.is_held_back = is_held_back_job(delivery, reason, error);
+    const JobEnd cause = interruption == Interruption::lease_lost ? JobEnd::counted
+                                                                  : resolve_job_end(delivery, JobEnd::failed);
+    decision.is_held_back = cause == JobEnd::held_back;
+    is_too_large = cause == JobEnd::too_large;
+    if (is_too_large) decision.outcome = reject(Access::state(delivery)->back_pressure.error().text());
     const bool is_stopping = interruption == Interruption::consumer_stopped ||
                              Access::state(delivery)->queue->consumer_stop.stop_requested();
     if (is_stopping && (decision.is_held_back || is_interrupted_call(error.code))) decision.outcome = release;
@@ -143,7 +145,8 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerE
     decision.outcome =
         retry_in(std::min<Milliseconds>(decision.outcome.delay, limits::delay_max), lost_lease_reason);
   }
-  const bool is_reported = verdict.outcome || verdict.exception || decision.own <= OwnSettlement::receipt;
+  const bool is_reported =
+      verdict.outcome || verdict.exception || is_too_large || decision.own <= OwnSettlement::receipt;
   decision.failed = (is_reported && is_failure(decision.outcome) && !decision.is_held_back) ||
                     decision.own == OwnSettlement::nack || decision.own == OwnSettlement::reject;
   if (decision.outcome.kind == Outcome::Kind::done && decision.own >= OwnSettlement::reject) {
@@ -152,11 +155,16 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerE
   return decision;
 }
 
+MessageFate own_fate(const Delivery& delivery) noexcept {
+  return Access::state(delivery)->settled_as.load().value_or(MessageFate::unknown);
+}
+
 void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
                     SettlementAnswer answer) {
   if (decision.own == OwnSettlement::none) return apply_outcome(queue, delivery, decision, std::move(answer));
+  if (is_known_settled(delivery)) return answer({own_fate(delivery)});
   // A delete succeeds even after a nack (S32), but an extension succeeds only while the lease is live. So an
-  // extension tells whether the handler's own settlement took effect, wherever it was made.
+  // extension tells whether a settlement took effect whose success this process has not seen.
   auto probed = [queue, delivery, decision,
                  answer = std::move(answer)](const Result<Extended>& live) mutable {
     const errc code = live.error().code;

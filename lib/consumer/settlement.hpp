@@ -22,7 +22,7 @@ struct Decision {
   OwnSettlement own = OwnSettlement::none;
   /// Counts in `ConsumerStatistics::failed`.
   bool failed = false;
-  /// The outcome is a retry that uses no attempt; see `is_held_back_job`.
+  /// The outcome is a retry that uses no attempt; see `JobEnd::held_back`.
   bool is_held_back = false;
 };
 
@@ -36,12 +36,9 @@ inline bool removes_message(const Decision& decision) noexcept {
          (decision.outcome.kind == Outcome::Kind::done || decision.outcome.kind == Outcome::Kind::reject);
 }
 
-/// What became of a message. This decides about the later messages of its FIFO group (S44).
-enum class MessageFate : std::uint8_t {
-  removed,   ///< Deleted or dead-lettered; its successors are still leased.
-  returned,  ///< Back in the queue with its successors.
-  unknown,   ///< It may be delivered again; its successors must be released.
-};
+/// What this process knows to have become of the message through a settlement that it has made. It is
+/// `unknown` if none has succeeded, and also after a delete that may have followed a nack or the lease's end.
+MessageFate own_fate(const Delivery& delivery) noexcept;
 
 struct Settlement {
   MessageFate fate = MessageFate::unknown;

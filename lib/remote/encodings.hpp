@@ -73,7 +73,7 @@ inline void decode_result(node::Request& request) {
       request.reply.count < transact->parts.size())
     transact->deleted_part = request.reply.count;
   if (transact != nullptr && request.error == errc::queue_full &&
-      request.reply.count <= static_cast<std::uint64_t>(node::FullCause::back_pressure))
+      request.reply.count <= static_cast<std::uint64_t>(node::FullCause::never_fits))
     transact->full_cause = static_cast<node::FullCause>(request.reply.count);
   if (request.error != errc::ok || request.error.detail.empty()) return;
   std::string_view lines = request.error.detail;

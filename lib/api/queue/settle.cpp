@@ -22,6 +22,7 @@ namespace {
 
 using detail::Access;
 using detail::DeliveryState;
+using detail::MessageFate;
 using detail::OwnSettlement;
 using detail::QueueHandle;
 using node::SettleRequest;
@@ -33,16 +34,29 @@ using Results = std::vector<Result<T>>;
 template <class T>
 using OnSettled = UniqueFunction<void(Result<T>)>;
 
+/// The delivery of this process that the receipt was taken from, if it still exists.
+std::optional<Delivery> issued_delivery(const QueueHandle& queue, std::string_view receipt) {
+  if (queue.node->is_stranded()) return std::nullopt;
+  auto state = queue.node->receipts().find(receipt);
+  if (state == nullptr) return std::nullopt;
+  return Access::delivery(std::move(state));
+}
+
 /// What a call settles: deliveries, or the lease of a receipt. One delivery is a batch in its own queue.
 struct Leases {
   // NOLINTNEXTLINE(google-explicit-constructor): a delivery is a lease
   Leases(const Delivery& one) : queue(Access::state(one)->queue), deliveries(&one, 1) {}
   Leases(const Queue& of, std::span<const Delivery> batch) : queue(Access::handle(of)), deliveries(batch) {}
-  Leases(const Queue& of, std::string_view text) : queue(Access::handle(of)), receipt(text) {}
+  Leases(const Queue& of, std::string_view text)
+      : queue(Access::handle(of)), receipt(text), issued(issued_delivery(*queue, text)) {}
+
+  /// The deliveries that the call concerns, also by their receipt.
+  std::span<const Delivery> held() const { return issued ? std::span(&*issued, 1) : deliveries; }
 
   const detail::HandlePointer& queue;
   std::span<const Delivery> deliveries;
   std::optional<std::string_view> receipt;
+  std::optional<Delivery> issued;
 };
 
 /// What a call does to its leases.
@@ -80,23 +94,6 @@ SettleAction extend_action(Milliseconds duration) {
   const Milliseconds capped = std::min<Milliseconds>(duration, limits::max_lease_time_max);
   const OwnSettlement attempt = duration == Milliseconds(0) ? OwnSettlement::nack : OwnSettlement::none;
   return {engine::Verb::extend, attempt, capped.count(), {}, detail::check_extend(duration)};
-}
-
-/// Whether the release of this job is a nack (S65), without which one that always takes too long would run
-/// for ever. A stop costs no attempt, and Celery has its own rules.
-bool counts_release(const DeliveryState& job) {
-  detail::NodeState& node = *job.queue->node;
-  if (node.is_stranded() || node.trusts_declarations() || job.queue->consumer_stop.stop_requested())
-    return false;
-  return job.is_kept.load(std::memory_order_relaxed) && job.loss_time() <= node.core().clock().steady();
-}
-
-/// A batch of several messages may give back jobs that have not begun.
-bool counts_release(const Leases& leases) {
-  if (leases.deliveries.size() == 1) return counts_release(*Access::state(leases.deliveries.front()));
-  if (!leases.receipt || leases.queue->node->is_stranded()) return false;
-  const auto job = leases.queue->node->receipts().find(*leases.receipt);
-  return job != nullptr && counts_release(*job);
 }
 
 /// The nack that replaces such a release. Without a delay, it backs off like any other failure.
@@ -143,13 +140,10 @@ void add_lease(const QueueHandle& queue, SettleRequest& request, const SettleAct
   if (!is_own_lease(queue, held)) request.coalescing = node::Coalescing::never;
 }
 
-/// Verifies a receipt, and notes the attempt to settle its delivery. A `UserHandle` accepts the receipts of
-/// its node, and those that its user got through a client.
+/// Verifies a receipt. A `UserHandle` accepts the receipts of its node, and those that its user got through a
+/// client.
 Result<port::ReceiptParts> open_receipt(const QueueHandle& queue, std::string_view receipt,
                                         const SettleAction& action) {
-  if (!queue.node->is_stranded()) {
-    if (const auto delivery = queue.node->receipts().find(receipt)) delivery->note(action.attempt);
-  }
   if (action.error.code != errc::ok) return action.error;
   if (Error error = detail::check_not_moved_from(*queue.node); error.code != errc::ok) return error;
   const auto parts = queue.node->sealer().open(receipt);
@@ -175,9 +169,9 @@ MadeSettle receipt_request(const QueueHandle& queue, std::string_view receipt, c
 /// The request that does exactly what `action` says.
 MadeSettle lease_request(const Leases& leases, const SettleAction& action) {
   const QueueHandle& queue = *leases.queue;
+  for (const auto& delivery : leases.held()) Access::state(delivery)->note(action.attempt);
   if (leases.receipt) return receipt_request(queue, *leases.receipt, action);
   const std::size_t count = leases.deliveries.size();
-  for (const auto& delivery : leases.deliveries) Access::state(delivery)->note(action.attempt);
   if (action.error.code != errc::ok) return action.error;
   auto request = settle_request(queue, action);
   if (count != 1) {
@@ -201,7 +195,9 @@ MadeSettle lease_request(const Leases& leases, const SettleAction& action) {
 
 /// The request of a public call, whose release may count (S65), and which logs what it gives up (S125).
 PEERQ_INLINE MadeSettle public_request(const Leases& leases, const SettleAction& action) {
-  const bool is_lost = action.verb == engine::Verb::release && counts_release(leases);
+  // A batch of several messages may give back jobs that have not begun.
+  const bool is_lost = action.verb == engine::Verb::release && leases.held().size() == 1 &&
+                       detail::counts_release(leases.held().front());
   if (is_lost || action.verb == engine::Verb::nack) {
     const std::string_view reason = is_lost ? detail::lost_lease_reason : action.reason;
     if (leases.receipt) detail::log_last_attempt(leases.queue, *leases.receipt, reason);
@@ -254,25 +250,33 @@ Result<Results<T>> results_as(std::type_identity<Results<T>>, const node::Reques
   return out;
 }
 
-/// An extension moves the local deadline. It counts from the entry's timestamp, so it is never later than the
-/// deadline in the log.
-void note_extended(std::span<const Delivery> deliveries, const node::Request& request) {
-  for (std::size_t i = 0; i < deliveries.size(); ++i) {
-    const engine::ItemReply& item = request.reply.items[i];
-    if (item.code == errc::ok)
-      Access::state(deliveries[i])->set_deadline(request.stamped_at + item.granted());
-    if (item.code == errc::message_not_found && !detail::may_be_settled(deliveries[i]))
-      detail::note_missing(deliveries[i]);
+/// Tells a delivery the answer to item `index`. An extension moves the local deadline. It counts from the
+/// entry's timestamp, so it is never later than the deadline in the log.
+void note_answer(const Delivery& delivery, const node::Request& ended, std::size_t index) {
+  const auto& request = ended.get<SettleRequest>();
+  const engine::ItemReply& item = request.reply.items[index];
+  DeliveryState& state = *Access::state(delivery);
+  if (request.verb == engine::Verb::extend) {
+    if (item.code == errc::message_not_found && !detail::may_be_settled(delivery))
+      detail::note_missing(delivery);
+    if (item.code == errc::ok) state.set_deadline(request.stamped_at + item.granted());
+    return;
   }
+  if (item.code != errc::ok) return;
+  const bool is_reject = request.verb == engine::Verb::reject;
+  if (!is_reject && request.verb != engine::Verb::erase) return state.note_settled(MessageFate::returned);
+  // Another attempt, whose answer is missing, may have returned the successors. A delete still succeeds then.
+  const bool may_have_returned =
+      state.own_settlement.load() > (is_reject ? OwnSettlement::reject : OwnSettlement::transaction);
+  if (may_have_returned || delivery.lease_left() <= Milliseconds(0))
+    return state.note_settled(MessageFate::unknown);
+  state.note_settled(item.already_returned ? MessageFate::returned : MessageFate::removed);
 }
 
-/// Only an extension needs its deliveries.
 template <class R>
-PEERQ_INLINE Result<R> result_of_settle(const node::Request& ended,
-                                        std::span<const Delivery> deliveries = {}) {
+PEERQ_INLINE Result<R> result_of_settle(const node::Request& ended, std::span<const Delivery> held) {
   if (ended.error.code != errc::ok) return ended.error;
-  if constexpr (std::is_same_v<R, Extended> || std::is_same_v<R, Results<Extended>>)
-    note_extended(deliveries, ended);
+  for (std::size_t i = 0; i < held.size(); ++i) note_answer(held[i], ended, i);
   return results_as(std::type_identity<R>(), ended);
 }
 
@@ -284,7 +288,7 @@ PEERQ_INLINE Result<R> call_settle(const Leases& leases, MadeSettle&& request) {
   const QueueHandle& queue = *leases.queue;
   const node::BorrowedRequest<SettleRequest> borrowed(queue.node->request_pool(), std::move(*request));
   queue.node->call(borrowed.pointer(), queue.timeout);
-  return result_of_settle<R>(*borrowed, leases.deliveries);
+  return result_of_settle<R>(*borrowed, leases.held());
 }
 
 /// `finish` makes the result of the ended request.
@@ -300,10 +304,17 @@ PEERQ_INLINE void submit_settle(const QueueHandle& queue, MadeSettle&& request, 
   queue.node->submit(std::move(*request), queue.timeout, where);
 }
 
+/// Keeps the deliveries until the answer arrives. A single one needs no allocation.
 template <class R>
-void submit_settle(const QueueHandle& queue, MadeSettle&& request, OnSettled<R>&& answer, RunOn where) {
-  submit_settle(queue, std::move(request), std::move(answer), where,
-                [](const node::Request& ended) { return result_of_settle<R>(ended); });
+void submit_settle(const Leases& leases, MadeSettle&& request, OnSettled<R>&& answer, RunOn where) {
+  const auto submit = [&](auto kept) {
+    submit_settle(
+        *leases.queue, std::move(request), std::move(answer), where,
+        [kept = std::move(kept)](const node::Request& ended) { return result_of_settle<R>(ended, kept); });
+  };
+  const std::span<const Delivery> held = leases.held();
+  if (held.size() == 1) return submit(std::array{held.front()});
+  submit(std::vector(held.begin(), held.end()));
 }
 
 template <class R>
@@ -313,16 +324,7 @@ Result<R> settle(const Leases& leases, const SettleAction& action) {
 
 template <class R>
 void settle_async(const Leases& leases, const SettleAction& action, OnSettled<R>&& answer, RunOn where) {
-  submit_settle(*leases.queue, public_request(leases, action), std::move(answer), where);
-}
-
-/// `kept` is a copy of the deliveries, whose deadlines move when the answer arrives.
-template <class R, class Kept>
-void submit_extension(const Leases& leases, Kept kept, Milliseconds duration, OnSettled<R>&& answer,
-                      RunOn where) {
-  submit_settle(
-      *leases.queue, public_request(leases, extend_action(duration)), std::move(answer), where,
-      [kept = std::move(kept)](const node::Request& ended) { return result_of_settle<R>(ended, kept); });
+  submit_settle(leases, public_request(leases, action), std::move(answer), where);
 }
 
 /// Settles the valid receipts of a batch with one request, and fails the others one by one.
@@ -333,7 +335,10 @@ class ReceiptBatch {
       : queue_(&queue), request_(settle_request(queue, {verb})) {}
 
   void add(std::string_view receipt, const SettleAction& action) {
+    auto issued = issued_delivery(*queue_, receipt);
+    if (issued) Access::state(*issued)->note(action.attempt);
     auto parts = open_receipt(*queue_, receipt, action);
+    if (parts && issued) issued_.emplace_back(request_->items.size(), std::move(*issued));
     if (parts) add_lease(*queue_, *request_, action, *parts);
     results_.push_back(parts ? Result<T>(T{}) : Result<T>(std::move(parts).error()));
   }
@@ -343,8 +348,10 @@ class ReceiptBatch {
     if (Error error = detail::check_batch(results_.size(), "receipts"); error.code != errc::ok)
       return state.respond(std::move(answer), std::move(error), where);
     if (request_->items.empty()) return state.respond(std::move(answer), std::move(results_), where);
-    auto merge = [results = std::move(results_)](const node::Request& ended) mutable -> Result<Results<T>> {
+    auto merge = [results = std::move(results_),
+                  issued = std::move(issued_)](const node::Request& ended) mutable -> Result<Results<T>> {
       if (ended.error.code != errc::ok) return ended.error;
+      for (const auto& [index, delivery] : issued) note_answer(delivery, ended, index);
       std::size_t item = 0;
       for (Result<T>& result : results) {
         if (result) result = item_result<T>(ended, item++);
@@ -359,12 +366,28 @@ class ReceiptBatch {
   std::shared_ptr<SettleRequest> request_;
   /// One for each receipt. Those without an error are placeholders for the request's items, in order.
   Results<T> results_;
+  /// The deliveries behind the receipts, with the indexes of their items.
+  std::vector<std::pair<std::size_t, Delivery>> issued_;
 };
 
 }  // namespace
 
 bool detail::may_be_settled(const Delivery& delivery) {
   return Access::state(delivery)->own_settlement.load() > OwnSettlement::receipt;
+}
+
+bool detail::is_known_settled(const Delivery& delivery) noexcept {
+  return Access::state(delivery)->settled_as.load().has_value();
+}
+
+/// Otherwise a job that always takes too long would run for ever. A stop costs no attempt, and Celery has its
+/// own rules.
+bool detail::counts_release(const Delivery& job) {
+  const DeliveryState& state = *Access::state(job);
+  NodeState& node = *state.queue->node;
+  if (node.is_stranded() || node.trusts_declarations() || state.queue->consumer_stop.stop_requested())
+    return false;
+  return state.is_kept.load(std::memory_order_relaxed) && state.loss_time() <= node.core().clock().steady();
 }
 
 /// After the lease, another receiver may have deleted the message.
@@ -377,13 +400,12 @@ bool detail::was_cancelled(const Delivery& delivery) { return Access::state(deli
 void detail::nack_quietly(const Queue& queue, std::span<const Delivery> deliveries,
                           const NackOptions& options, OnSettled<Results<Returned>> answer) {
   const Leases leases{queue, deliveries};
-  submit_settle(*leases.queue, lease_request(leases, nack_action(options)), std::move(answer),
-                RunOn::any_thread);
+  submit_settle(leases, lease_request(leases, nack_action(options)), std::move(answer), RunOn::any_thread);
 }
 
 void detail::reject_for_bridge(const Delivery& delivery, std::string_view reason, OnSettled<Deleted> answer) {
   auto request = lease_request(delivery, {engine::Verb::reject, OwnSettlement::reject, -1, reason});
-  submit_settle(*Access::state(delivery)->queue, std::move(request), std::move(answer), RunOn::any_thread);
+  submit_settle(delivery, std::move(request), std::move(answer), RunOn::any_thread);
 }
 
 void detail::release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
@@ -393,7 +415,7 @@ void detail::release_with_delays(const Queue& queue, std::span<const Delivery> d
   auto request = lease_request(leases, {engine::Verb::release, OwnSettlement::release});
   for (std::size_t i = 0; request && i < delays.size(); ++i)
     (*request)->items[i].value_ms = delays[i].count();
-  submit_settle(*leases.queue, std::move(request), std::move(answer), RunOn::any_thread);
+  submit_settle(leases, std::move(request), std::move(answer), RunOn::any_thread);
 }
 
 void detail::release_unseen(const Queue& queue, std::span<const Delivery> deliveries,
@@ -405,7 +427,7 @@ void detail::release_unseen(const Queue& queue, std::span<const Delivery> delive
     PEERQ_ASSERT(position < deliveries.size());
     if (request) (*request)->items[position].value_ms = -1;
   }
-  submit_settle(*Access::handle(queue), std::move(request), std::move(answer), where);
+  submit_settle({queue, deliveries}, std::move(request), std::move(answer), where);
 }
 
 void Queue::release_unseen_async(std::span<const Delivery> deliveries, OnSettled<Results<Returned>> answer,
@@ -416,6 +438,7 @@ void Queue::release_unseen_async(std::span<const Delivery> deliveries, OnSettled
 Result<Delivery> detail::delivery_of_receipt(const Queue& queue, std::string_view receipt) {
   auto parts = open_receipt(*Access::handle(queue), receipt, erase_action());
   if (!parts) return std::move(parts).error();
+  if (auto issued = issued_delivery(*Access::handle(queue), receipt)) return std::move(*issued);
   auto state = std::make_shared<DeliveryState>();
   state->queue = Access::handle(queue);
   state->lease = parts->lease;
@@ -520,7 +543,7 @@ void Queue::reject_async(const Delivery& delivery, std::string_view reason, OnSe
 
 void Queue::extend_async(const Delivery& delivery, Milliseconds duration, OnSettled<Extended> answer,
                          RunOn where) const {
-  submit_extension(delivery, std::array{delivery}, duration, std::move(answer), where);
+  settle_async(delivery, extend_action(duration), std::move(answer), where);
 }
 
 void Queue::erase_async(std::span<const Delivery> deliveries, OnSettled<Results<Deleted>> answer,
@@ -550,8 +573,7 @@ void Queue::reject_async(std::span<const Delivery> deliveries, std::string_view 
 
 void Queue::extend_async(std::span<const Delivery> deliveries, Milliseconds duration,
                          OnSettled<Results<Extended>> answer, RunOn where) const {
-  std::vector<Delivery> kept(deliveries.begin(), deliveries.end());
-  submit_extension({*this, deliveries}, std::move(kept), duration, std::move(answer), where);
+  settle_async({*this, deliveries}, extend_action(duration), std::move(answer), where);
 }
 
 void Queue::erase_receipts_async(std::span<const std::string> receipts, OnSettled<Results<Deleted>> answer,
@@ -583,12 +605,14 @@ void Queue::done_async(const Delivery& delivery, BodyView result, const Attribut
   if (Error error = detail::check_same_data(*handle_->node, *Access::state(delivery)->queue);
       error.code != errc::ok)
     return handle_->node->respond(std::move(answer), std::move(error), where);
-  submit_settle(*handle_, done_request(delivery, result, attributes), std::move(answer), where);
+  submit_settle({*this, std::span(&delivery, 1)}, done_request(delivery, result, attributes),
+                std::move(answer), where);
 }
 
 void Queue::done_async(std::string_view receipt, BodyView result, const Attributes& attributes,
                        OnSettled<Deleted> answer, RunOn where) const {
-  submit_settle(*handle_, done_request({*this, receipt}, result, attributes), std::move(answer), where);
+  const Leases lease(*this, receipt);
+  submit_settle(lease, done_request(lease, result, attributes), std::move(answer), where);
 }
 
 }  // namespace peerq

@@ -26,11 +26,19 @@ void release_unseen(const Queue& queue, std::span<const Delivery> deliveries,
                     UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
                     std::span<const std::size_t> seen = {}, RunOn where = RunOn::any_thread);
 
-/// Verifies a receipt, and returns a delivery that a transaction can delete. It has a lease but no message.
+/// Verifies a receipt, and returns a delivery that a transaction can delete. Unless this process holds the
+/// delivery, it has a lease but no message.
 Result<Delivery> delivery_of_receipt(const Queue& queue, std::string_view receipt);
 
 /// Whether this process has tried to delete, return or reject the message.
 bool may_be_settled(const Delivery& delivery);
+
+/// Whether this process has seen such an attempt succeed, so that the message needs no further call.
+bool is_known_settled(const Delivery& delivery) noexcept;
+
+/// Whether the job's lease was kept alive and is lost, so that its attempt counts even if it is released
+/// (S65).
+bool counts_release(const Delivery& job);
 
 /// Whether an extension or a nack has shown that someone else removed the message during its lease, as
 /// `Queue::cancel_running` does (S98). Such a job has not failed, and needs no settlement. **Thread** any.

@@ -24,6 +24,7 @@ using detail::Access;
 using detail::HandlePointer;
 using detail::NodeState;
 using detail::QueueHandle;
+using detail::RefusedTransaction;
 using node::TransactRequest;
 using Sents = std::vector<Sent>;
 using SharedBackPressure = std::shared_ptr<detail::BackPressureRecord>;
@@ -151,8 +152,9 @@ void wait_unless_stopping(NodeState& node, BuiltTransaction& made) {
     made.stop_watches.push_back(detail::cancel_on_stop(node.shared_from_this(), made.request, stop));
 }
 
-Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction, const TransactOptions& options,
-                              const SharedBackPressure& callers_record) {
+Result<BuiltTransaction> build_transaction(NodeState& node, const Transaction& transaction,
+                                           const TransactOptions& options,
+                                           const SharedBackPressure& callers_record) {
   if (callers_record != nullptr) callers_record->set({});
   for (const auto& erase : Access::erases(transaction)) {
     Access::state(erase.delivery)->note(detail::OwnSettlement::transaction);
@@ -176,21 +178,39 @@ Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction, c
   return made;
 }
 
+Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction, const TransactOptions& options,
+                              const SharedBackPressure& callers_record) {
+  auto made = build_transaction(node, transaction, options, callers_record);
+  if (!made) detail::record_unbuilt(transaction, made.error(), callers_record.get());
+  return made;
+}
+
+bool exceeds_size_limit(const Error& error) {
+  return error == errc::batch_too_large || error == errc::message_too_large;
+}
+
 bool is_back_pressure(const TransactRequest& request) {
   if (request.error == errc::cancelled) return request.waits_for_room;
   if (request.error != errc::queue_full) return false;
   return request.full_cause == node::FullCause::back_pressure;
 }
 
-/// Also records back-pressure, for the rules of failed jobs (S94).
+/// Also records the cause, for the rules of failed jobs (S94).
 Error transaction_error(const TransactRequest& request, const BuiltTransaction& made) {
   Error error = request.error;
   if (error == errc::queue_full && made.queues.front()->divides_limits)
     error.detail += " in this part, which is its share of the queue's limit";
-  if (!is_back_pressure(request)) return error;
-  if (error == errc::cancelled) error.detail = "the wait for room was stopped";
-  if (made.callers_record != nullptr) made.callers_record->set(error);
-  for (const Delivery& delivery : made.deliveries) Access::state(delivery)->back_pressure.set(error);
+  auto cause = RefusedTransaction::Cause::none;
+  if (is_back_pressure(request)) {
+    cause = RefusedTransaction::Cause::back_pressure;
+    if (error == errc::cancelled) error.detail = "the wait for room was stopped";
+  } else if (exceeds_size_limit(error) || request.full_cause == node::FullCause::never_fits) {
+    cause = RefusedTransaction::Cause::too_large;
+  }
+  if (made.callers_record != nullptr) made.callers_record->set({error, cause});
+  // Of several messages, any might be the one whose output is too large.
+  if (cause == RefusedTransaction::Cause::too_large && made.deliveries.size() > 1) return error;
+  for (const Delivery& delivery : made.deliveries) Access::state(delivery)->back_pressure.set({error, cause});
   return error;
 }
 
@@ -209,6 +229,8 @@ Result<Sents> result_of(const TransactRequest& request, const BuiltTransaction& 
   }
   if (request.error.code != errc::ok) return transaction_error(request, made);
   PEERQ_ASSERT(request.reply.items.size() == next + sends);
+  for (const Delivery& delivery : made.deliveries)
+    Access::state(delivery)->note_settled(detail::MessageFate::removed);
   Sents out(sends);
   for (std::size_t i = 0; i < request.parts.size(); ++i) {
     const auto& part = request.parts[i];
@@ -277,6 +299,15 @@ Result<Sents> transact_without_wait(QueueService& service, const Transaction& tr
 }
 
 }  // namespace
+
+void detail::record_unbuilt(const Transaction& transaction, const Error& error,
+                            BackPressureRecord* callers_record) {
+  if (!exceeds_size_limit(error)) return;
+  const RefusedTransaction refusal{error, RefusedTransaction::Cause::too_large};
+  if (callers_record != nullptr) callers_record->set(refusal);
+  const auto& erases = Access::erases(transaction);
+  if (erases.size() == 1) Access::state(erases.front().delivery)->back_pressure.set(refusal);
+}
 
 detail::BackPressureScope::BackPressureScope(SharedBackPressure record) noexcept
     : record_(std::move(record)), outer_(std::exchange(innermost_back_pressure_scope, this)) {}

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 
 #include "api/queue/send_many.hpp"
@@ -278,7 +279,7 @@ class Settlement {
     }
     if (action_ != PEERQ_FAIL)
       return settle<void>(queue, receipt, [](const auto& result) { result.value(); });
-    if (is_interrupted_ || end_ == detail::JobEnd::held_back)
+    if (is_interrupted_ || (end_ != detail::JobEnd::failed && end_ != detail::JobEnd::counted))
       refuse(errc::invalid_argument, "cause and exit_status need a message, not a receipt");
     return_failed_job(with_timeout(queue), receipt, nack_.reason).value();
   }
@@ -321,10 +322,12 @@ class Settlement {
     if (status) end_ = detail::job_end_of_exit(static_cast<std::uint8_t>(*status));
     if (cause != nullptr) {
       end_ = static_cast<detail::JobEnd>(OptionReader::named(
-          "cause", detail::input::read_word(
-                       *cause, {"failed", "cancelled", "stopped", "unstarted", "held_back", "crashed"})));
+          "cause", detail::input::read_word(*cause, {"failed", "cancelled", "stopped", "unstarted",
+                                                     "held_back", "crashed", "counted", "too_large"})));
     }
-    is_interrupted_ = status || (end_ != detail::JobEnd::failed && end_ != detail::JobEnd::held_back);
+    using enum detail::JobEnd;
+    is_interrupted_ =
+        status || std::ranges::contains(std::array{cancelled, stopped, unstarted, crashed}, end_);
   }
 
   Milliseconds release_delay() const { return nack_.delay.value_or(Milliseconds(0)); }
@@ -400,6 +403,16 @@ struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
     return part;
   }
 
+  /// A body that no queue accepts is refused before the commit, and fails a job as the commit would (S94).
+  std::string read_body(const void* body, std::size_t size) const {
+    try {
+      return std::string(bytes_argument(body, size, "body"));
+    } catch (const BadResult& refused) {
+      detail::record_unbuilt(steps, refused.error(), back_pressure.get());
+      throw;
+    }
+  }
+
   static SendOptions read_step(const peerq_options* options) {
     OptionReader in(options);
     SendOptions sending;
@@ -413,6 +426,11 @@ struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
   /// Shared with a commit in flight, which may outlive the handle.
   std::shared_ptr<detail::BackPressureRecord> back_pressure = std::make_shared<detail::BackPressureRecord>();
 };
+
+int was_refused_for(const peerq_transaction* transaction, detail::RefusedTransaction::Cause cause) {
+  const auto* const of = find_handle<TransactionHandle>(transaction);
+  return of != nullptr && of->back_pressure->cause() == cause ? 1 : 0;
+}
 
 TransactOptions read_commit_options(const peerq_options* options) {
   OptionReader in(options);
@@ -738,8 +756,7 @@ int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, c
   return guarded(error, [&] {
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
     const auto& target = to.use_part<QueueHandle>(queue, "queue");
-    to.steps.send(target.queue, std::string(bytes_argument(body, size, "body")),
-                  TransactionHandle::read_step(options));
+    to.steps.send(target.queue, to.read_body(body, size), TransactionHandle::read_step(options));
   });
 }
 
@@ -748,8 +765,7 @@ int peerq_transaction_publish(peerq_transaction* transaction, peerq_topic* topic
   return guarded(error, [&] {
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
     const auto& target = to.use_part<TopicHandle>(topic, "topic");
-    to.steps.publish(target.topic, std::string(bytes_argument(body, size, "body")),
-                     TransactionHandle::read_step(options));
+    to.steps.publish(target.topic, to.read_body(body, size), TransactionHandle::read_step(options));
   });
 }
 
@@ -779,8 +795,11 @@ int peerq_transaction_start(peerq_transaction* transaction, const peerq_options*
 }
 
 int peerq_transaction_held_back(const peerq_transaction* transaction) {
-  const auto* const of = find_handle<TransactionHandle>(transaction);
-  return of != nullptr && of->back_pressure->is_set() ? 1 : 0;
+  return was_refused_for(transaction, detail::RefusedTransaction::Cause::back_pressure);
+}
+
+int peerq_transaction_too_large(const peerq_transaction* transaction) {
+  return was_refused_for(transaction, detail::RefusedTransaction::Cause::too_large);
 }
 
 void peerq_transaction_free(peerq_transaction* transaction) { free_handle<TransactionHandle>(transaction); }

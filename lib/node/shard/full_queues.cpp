@@ -6,6 +6,7 @@
 #include <limits>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "call/replies.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
@@ -70,6 +71,38 @@ bool adds_to_depth(const engine::DepthChange& change) {
   return change.added.messages != 0 || change.added.bytes > change.freed.bytes;
 }
 
+std::optional<PartDemand> demand_on_queue(port::QueueMachine& machine, const engine::Transact::Part& part) {
+  const engine::QueueConfig* const config = machine.config(part.queue);
+  if (config == nullptr || part.sends.empty()) return std::nullopt;
+  const QueueOptions& options = config->options;
+  if (!options.max_messages && !options.max_bytes) return std::nullopt;
+  constexpr std::uint64_t unlimited = std::numeric_limits<std::uint64_t>::max();
+  return PartDemand{
+      .overflow = options.overflow,
+      .limit = {options.max_messages.value_or(unlimited), options.max_bytes.value_or(unlimited)},
+      .depth = machine.depth(part.queue),
+      .change = machine.depth_change(part)};
+}
+
+/// Returns an error if the part publishes more copies than one of its topic's subscribers can ever hold.
+Error check_subscriber_capacity(port::QueueMachine& machine, const TransactRequest::Part& part) {
+  const engine::QueueConfig* const topic = machine.config(part.queue);
+  if (topic == nullptr) return {};
+  for (const engine::Subscriber& subscriber : topic->topic.subscribers) {
+    const engine::QueueConfig* const queue = machine.config(subscriber.queue);
+    if (queue == nullptr || queue->options.overflow == Overflow::drop_oldest) continue;
+    std::vector<engine::SendItem> copies;
+    for (engine::SendItem copy : part.sends.items) {
+      if (copy.deduplication_id.empty() && queue->options.content_based_deduplication)
+        copy.deduplication_id = copy.content_id;
+      if (subscriber.filter.matches(as_text(copy.subject))) copies.push_back(copy);
+    }
+    const auto demand = demand_on_queue(machine, {subscriber.queue, {}, copies});
+    if (demand && !demand->can_ever_fit()) return transaction_never_fits(queue->name, *demand);
+  }
+  return {};
+}
+
 }  // namespace
 
 engine::Depth PartDemand::growth() const noexcept {
@@ -97,16 +130,7 @@ bool PartDemand::can_ever_fit() const noexcept {
 }
 
 std::optional<PartDemand> demand_of(port::QueueMachine& machine, const TransactRequest::Part& part) {
-  const engine::QueueConfig* const config = machine.config(part.queue);
-  if (config == nullptr || part.sends.items.empty()) return std::nullopt;
-  const QueueOptions& options = config->options;
-  if (!options.max_messages && !options.max_bytes) return std::nullopt;
-  constexpr std::uint64_t unlimited = std::numeric_limits<std::uint64_t>::max();
-  return PartDemand{
-      .overflow = options.overflow,
-      .limit = {options.max_messages.value_or(unlimited), options.max_bytes.value_or(unlimited)},
-      .depth = machine.depth(part.queue),
-      .change = machine.depth_change({part.queue, part.erases, part.sends.items})};
+  return demand_on_queue(machine, {part.queue, part.erases, part.sends.items});
 }
 
 Error full_queue_error(port::QueueMachine& machine, QueueId queue, bool has_earlier_senders) {
@@ -124,6 +148,10 @@ Error full_queue_error(port::QueueMachine& machine, QueueId queue, bool has_earl
 
 TransactionRefusal explain_refusal(port::QueueMachine& machine, const TransactRequest& transact) {
   TransactionRefusal refusal{.error = explain_reply(errc::queue_full, transact.reply.detail)};
+  for (const TransactRequest::Part& part : transact.parts) {
+    if (Error error = check_subscriber_capacity(machine, part); error != errc::ok)
+      return {.error = std::move(error), .cause = FullCause::never_fits};
+  }
   // If a topic's subscriber was full, the engine's error already names that queue. The refusal is final,
   // because a publish never waits for a subscriber.
   if (transact.reply.is_refused_by_subscriber) return refusal;
@@ -133,7 +161,8 @@ TransactionRefusal explain_refusal(port::QueueMachine& machine, const TransactRe
     const engine::QueueConfig* const config = machine.config(part.queue);
     if (!demand || config == nullptr) continue;
     const std::pair rank(shortage_of(*demand), spare_room(*demand));
-    if (rank.first == Shortage::never_fits) return {.error = transaction_never_fits(config->name, *demand)};
+    if (rank.first == Shortage::never_fits)
+      return {.error = transaction_never_fits(config->name, *demand), .cause = FullCause::never_fits};
     if (best && *best <= rank) continue;
     best = rank;
     refusal = {.error = full_queue_error(machine, part.queue),

@@ -235,6 +235,7 @@ static void check_accessors(void* bad) {
   CHECK(peerq_record_item(bad, "a", 0) == NULL && peerq_results_record(bad, 0) == NULL);
   CHECK(peerq_log_fd(bad) == -1);
   CHECK(peerq_transaction_held_back(NULL) == 0);
+  CHECK(peerq_transaction_too_large(NULL) == 0);
   CHECK(peerq_message_receive_count(bad) == -1);
   CHECK(peerq_message_cancelled(bad) == 0 && peerq_results_queues(bad, 0) == 0);
   peerq_topic_free(bad);

@@ -262,9 +262,10 @@ class Settling(QueueCase):
                     raise error
 
         self.assertRaises(KeyError, process, ["a"], KeyError)
-        self.assertRaises(peerq.QueueFull, process, ["a", "b"])
+        results.send("old")
+        self.assertRaises(peerq.QueueFull, process, ["a"])
         wait_until(lambda: self.counts() == (1, 0, 0), "the end of the backoff")
-        self.assertEqual(bodies_in(results), [])
+        self.assertEqual(bodies_in(results), ["old"])
         process(["a"])
         self.assertEqual((self.counts(), bodies_in(results)), ((0, 0, 1), ["a"]))
 
@@ -282,8 +283,10 @@ class Settling(QueueCase):
                     raise error
 
         self.assertRaises(KeyError, process, ["a"], KeyError)
-        self.assertRaises(peerq.QueueFull, process, ["a", "b"])
+        results.send("old")
+        self.assertRaises(peerq.QueueFull, process, ["a"])
         wait_until(lambda: self.counts() == (2, 0, 0), "the messages to return")
+        self.assertEqual(bodies_in(results), ["old"])
         batch = self.jobs.receive_batch(2)
         with self.service.transaction() as transaction:
             transaction.ack(batch[0])

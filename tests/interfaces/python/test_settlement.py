@@ -91,6 +91,73 @@ class Failures(JobsCase):
         self.assertEqual((bodies_in(jobs), jobs.statistics().delayed), ([], len(failures)))
 
 
+class RefusedTransactions(JobsCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.full = self.service.queue("full", max_messages=1, overflow="block")
+        self.full.send("old")
+        self.job = self.jobs.send("job").id
+
+    def try_commit(self, acked: list[peerq.Message], *outputs: bytes) -> None:
+        with contextlib.suppress(peerq.Error), self.service.transaction() as transaction:
+            for message in acked:
+                transaction.ack(message)
+            for output in outputs:
+                transaction.send(self.full, output)
+
+    def test_a_full_queue_excuses_any_exception_of_the_block(self) -> None:
+        for acks in (True, False):
+            with self.assertRaises(KeyError), self.jobs.receive() as message:
+                self.try_commit([message] if acks else [], b"x")
+                raise KeyError
+            self.assertEqual(self.jobs.get(self.job).receive_count, 0)
+
+    def test_only_the_last_transaction_decides(self) -> None:
+        with self.assertRaises(KeyError), self.jobs.receive() as message:
+            self.try_commit([message], b"x", b"y")
+            with self.service.transaction() as transaction:
+                transaction.send(self.service.queue("other"), "x")
+            raise KeyError
+        found = self.jobs.get(self.job)
+        self.assertEqual((found.receive_count, found.last_error), (1, "KeyError"))
+
+    def test_a_transaction_that_is_too_large_parks_its_job(self) -> None:
+        for outputs, reason in [([b"x"] * 2, "can never fit"), ([b"x"] * 1_000, "batch_too_large"),
+                                ([bytes(17 << 20)], "message_too_large")]:
+            with self.assertRaises(KeyError), self.jobs.receive() as message:
+                self.try_commit([message], *outputs)
+                raise KeyError
+            found = self.jobs.get(message.id)
+            self.assertEqual(found.status, "parked")
+            self.assertIn(reason, found.last_error)
+            self.jobs.send("job")
+
+    def test_of_several_acked_messages_only_the_job_of_the_handler_is_parked(self) -> None:
+        state = self.service.queue("state")
+        value = state.send("0").id
+
+        def handle(job: peerq.Message) -> None:
+            with state.receive() as held:
+                self.try_commit([held, job], b"x", b"y")
+                raise KeyError
+
+        with self.assertLogs("peerq"):
+            self.jobs.work(handle, idle_timeout=0)
+        self.assertEqual(self.jobs.get(self.job).status, "parked")
+        self.assertEqual(state.get(value).last_error, "KeyError")
+
+    def test_a_timeout_counts_although_the_queue_was_full(self) -> None:
+        def handle(job: peerq.Message) -> None:
+            with job:
+                self.try_commit([job], b"x")
+                time.sleep(0.1)
+                raise KeyError
+
+        with self.assertLogs("peerq"):
+            self.jobs.work(handle, timeout=0.05, idle_timeout=0)
+        self.assertEqual(self.jobs.get(self.job).receive_count, 1)
+
+
 class SilentHost(Case):
     def start_guests(self, *programs: str) -> list:
         """Runs each program when it has a `message` of a `consumer`, and the host no longer answers."""

@@ -128,15 +128,15 @@ service = peerq.open("data")
 following = service.open_queue("following")
 
 def run(message):
-    if message.text not in ("chained", "quoted"):
+    if message.text not in ("chained", "reworded"):
         raise peerq.QueueFull(message.text)
     try:
         with service.transaction() as transaction:
             transaction.send(following, message.body)
     except peerq.QueueFull as error:
         print("wrapping", message.text, flush=True)
-        if message.text == "quoted":
-            raise RuntimeError(f"the stage failed: {error}")
+        if message.text == "reworded":
+            raise RuntimeError("the stage failed") from None
         raise RuntimeError("the stage failed") from error
 """
 
@@ -237,9 +237,9 @@ class Command(JobsCase):
         following = self.service.queue("following", max_messages=0, overflow="block")
         with self.assertRaises(peerq.QueueFull) as full, self.service.transaction() as transaction:
             transaction.send(following, "job")
-        sent = self.jobs.send_batch([str(full.exception), "chained", "quoted"])
+        sent = self.jobs.send_batch([str(full.exception), "chained", "reworded"])
         worker = self.work_with(WRAPPING_STAGE, "--concurrency", "3")
-        for text in ("wrapping chained", "wrapping quoted", "failed on attempt"):
+        for text in ("wrapping chained", "wrapping reworded", "failed on attempt"):
             worker.wait_for(text)
         worker.terminate()
         counts = {job.id: job.receive_count for job in self.jobs.list()}

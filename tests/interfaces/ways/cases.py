@@ -464,14 +464,15 @@ class Stages(EveryWay):
         return way.start("stage")
 
     @in_every_way
-    def test_a_full_queue_costs_no_attempt_and_excuses_no_other_failure(self, way: Way) -> None:
-        worker = self.start_stage(way, ["bad", "good"])
+    def test_a_full_queue_costs_no_attempt_and_an_output_that_can_never_fit_is_parked(self, way: Way) -> None:
+        worker = self.start_stage(way, ["twice", "good"])
         worker.wait_for("job good", times=3)
         following = way.open().open_queue("next")
         for body in ("old", "good"):
             with following.receive(wait=PATIENCE) as message:
                 self.assertEqual(message.text, body)
-        self.assertEqual(worker.output().count("job bad"), 1)
+        self.assertEqual(worker.output().count("job twice"), 1)
+        self.assertIn("can never fit", way.jobs.list(status="parked")[0].last_error)
         self.assertNotIn("failed on attempt", worker.output().split("job good", 2)[2])
 
     @in_every_way

@@ -94,22 +94,19 @@ static void run_stage(peerq_service* service, peerq_queue* jobs) {
     peerq_message* const job = next_job(consumer);
     size_t size = 0;
     const void* const body = peerq_message_body(job, &size);
-    const int is_bad = size == 3 && memcmp(body, "bad", size) == 0;
+    const int copies = size == 5 && memcmp(body, "twice", size) == 0 ? 2 : 1;
     const int waits = size == 7 && memcmp(body, "patient", size) == 0;
     peerq_transaction* step = NULL;
     peerq_call* commit = NULL;
     need(peerq_transaction_new(service, &step, &error));
     need(peerq_transaction_ack(step, job, &error));
-    need(peerq_transaction_send(step, next, body, size, NULL, &error));
+    for (int i = 0; i < copies; ++i) need(peerq_transaction_send(step, next, body, size, NULL, &error));
     need(peerq_transaction_start(step, waits ? option("wait_for_room", "true") : NULL, &commit, &error));
     struct pollfd events[] = {{.fd = 0, .events = POLLIN}, {.fd = peerq_call_fd(commit), .events = POLLIN}};
     is_stopping = poll(events, 2, -1) > 0 && events[0].revents != 0;
     if (is_stopping) peerq_call_stop(commit);
-    if (peerq_call_finish(commit, NULL, NULL) != PEERQ_OK) {
-      const char* const cause = peerq_transaction_held_back(step) ? "held_back" : "failed";
-      need(peerq_settle(job, PEERQ_FAIL, is_bad ? option("reason", "broken") : option("cause", cause),
-                        &error));
-    }
+    if (peerq_call_finish(commit, NULL, NULL) != PEERQ_OK)
+      need(peerq_settle(job, PEERQ_FAIL, option("reason", "broken"), &error));
     peerq_call_free(commit);
     peerq_transaction_free(step);
     peerq_message_free(job);

@@ -55,10 +55,9 @@ void run_stage(peerq::QueueService& service, const peerq::Queue& jobs) {
   peerq::Consumer consumer(jobs, [&](const peerq::Delivery& job) {
     const std::string body(job.body());
     print_line("job " + body);
-    const auto step = peerq::Transaction().erase(job).send(next, body);
-    const auto sent = service.transact(step, {.wait_for_room = body == "patient"});
-    if (!sent && body == "bad") throw std::runtime_error("broken");
-    sent.value();
+    auto step = peerq::Transaction().erase(job).send(next, body);
+    if (body == "twice") step.send(next, body);
+    if (!service.transact(step, {.wait_for_room = body == "patient"})) throw std::runtime_error("broken");
   });
   std::cin.get();
   consumer.stop();

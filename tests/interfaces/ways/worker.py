@@ -56,11 +56,10 @@ def pass_on(service: peerq.Service, job: peerq.Message) -> None:
     try:
         with step:
             step.ack(job)
-            step.send(service.open_queue("next"), job.body)
-    except peerq.QueueFull:
-        if job.text == "bad":
-            raise RuntimeError("broken")
-        raise
+            for _ in range(2 if job.text == "twice" else 1):
+                step.send(service.open_queue("next"), job.body)
+    except peerq.Error:
+        raise RuntimeError("broken") from None
 
 
 def call_after_input(stop: Callable[[], None]) -> None:
@@ -71,7 +70,7 @@ def run_stage(service: peerq.Service, jobs: peerq.Queue) -> None:
     consumer = jobs.consume()
     call_after_input(consumer.stop)
     for job in consumer:
-        with contextlib.suppress(RuntimeError, peerq.QueueFull, peerq.Cancelled), job:
+        with contextlib.suppress(RuntimeError), job:
             pass_on(service, job)
 
 

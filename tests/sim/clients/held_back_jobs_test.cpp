@@ -1,4 +1,5 @@
-// Jobs that fail because the next queue is full, or because of a stop (S94), and the errors of full queues.
+// Jobs whose transaction is refused or that a stop ends (S94), jobs that settle their own message, and the
+// errors of full queues.
 
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <exception>
@@ -47,12 +48,8 @@ Consumer held_back_consumer(HeldBackStage& rig, std::string_view form) {
   if (form == "nested")
     return {rig.jobs, [&](const Delivery& job) { throw_with_own_text(rig.pass_on(job)); }};
   if (form == "code") return {rig.jobs, [&](const Delivery& job) { return rig.pass_on(job).error().code; }};
-  if (form == "text") {
-    return {rig.jobs, [&](const Delivery& job) {
-              const auto sent = rig.pass_on(job);
-              return sent ? done : retry("cannot pass it on (" + sent.error().text() + ")");
-            }};
-  }
+  if (form == "text")
+    return {rig.jobs, [&](const Delivery& job) { return rig.pass_on(job) ? done : retry("my own words"); }};
   if (form == "retry")
     return {rig.jobs, [&](const Delivery& job) { return rig.pass_on(job) ? done : retry(); }};
   return {rig.jobs,
@@ -87,20 +84,23 @@ TEST_CASE("earlier releases of a job do not lengthen its pause for a full queue 
   CHECK(consumer.statistics().handled >= 3);
 }
 
-TEST_CASE("a full queue excuses no other failure of a job (S94)") {
-  const std::string cause = GENERATE("broken", "own reason", "never fit", "\"strict\"", "subscriber", "send");
+TEST_CASE("a full queue excuses neither a nack, a reject or a lost lease, nor a later refusal (S94)") {
+  const std::string cause = GENERATE("nack", "bad nack", "reject", "lost", "\"strict\"", "subscriber");
   CAPTURE(cause);
   HeldBackStage rig;
   const Queue strict = rig.create("strict", {.max_messages = 0});
   const Topic topic = rig.leading().declare_topic("news").value();
   topic.subscribe("reader", {.queue = {.max_messages = 0}}).value();
-  const Consumer consumer(rig.jobs, [&](const Delivery& job) {
-    (void)rig.pass_on(job);
-    if (cause == "broken") throw std::runtime_error(cause);
-    if (cause == "own reason") return retry(cause);
-    if (cause == "send") strict.send("x").value();
+  const ConsumerOptions options{.visibility_timeout = 1s, .extend = false};
+  const Consumer consumer(rig.jobs, options, [&](const Delivery& job, const std::stop_token& stop) {
+    const bool waits = cause == "lost";
+    (void)rig.node(0).transact(Transaction().erase(job).send(rig.next, "x"),
+                               {.wait_for_room = waits, .stop = stop});
+    if (cause == "reject") return reject(cause);
+    if (cause == "nack") CHECK(job.nack());
+    if (cause == "bad nack") CHECK(!job.nack({.delay = -1s}));
+    if (cause == "lost" || cause.ends_with("nack")) return retry();
     Transaction step = Transaction().erase(job).send(rig.next, "x");
-    if (cause == "never fit") step.send(rig.next, "y");
     if (cause == "\"strict\"") step.send(strict, "y");
     if (cause == "subscriber") step.publish(topic, "y");
     const Error error = rig.node(0).transact(step).error();
@@ -113,22 +113,131 @@ TEST_CASE("a full queue excuses no other failure of a job (S94)") {
 }
 
 TEST_CASE("a reason that only looks like back-pressure or a stop uses an attempt (S94)") {
-  const std::string form = GENERATE("echo", "wording", "stop");
+  const std::string form = GENERATE("echo", "stop");
   CAPTURE(form);
   HeldBackStage rig;
   const Error of_another_job = rig.node(0).transact(Transaction().send(rig.next, "x")).error();
   std::optional<Consumer> consumer;
-  consumer.emplace(rig.jobs, [&](const Delivery& job) {
+  consumer.emplace(rig.jobs, [&](const Delivery&) {
     if (form == "echo") return retry("cannot parse: " + of_another_job.text());
-    if (form == "stop") {
-      consumer->stop_async(1s, [](const Result<void>&) {});
-      return retry("closed: the customer has left");
-    }
-    (void)rig.pass_on(job);
-    return retry("the handler returned status 500");
+    consumer->stop_async(1s, [](const Result<void>&) {});
+    return retry("closed: the customer has left");
   });
   rig.run_for(2s);
   CHECK(rig.jobs.statistics().value().parked == 1);
+}
+
+TEST_CASE("a job whose transaction is too large is rejected with that reason, unless it recovers (S94)") {
+  const auto [outputs, size, reason] =
+      GENERATE(table<std::size_t, std::size_t, std::string>({{3, 1, "`max_messages` is 2"},
+                                                             {2, 900, "`max_bytes` is"},
+                                                             {1, 1'100, "message_too_large"},
+                                                             {1'000, 1, "batch_too_large"}}));
+  const std::string form = GENERATE("void", "own words", "client", "recovers");
+  CAPTURE(reason, form);
+  SimRig rig({.peers = 1, .full_stack = true});
+  QueueService& service = rig.caller(form == "client");
+  const Queue jobs = service.create_queue("jobs").value();
+  QueueOptions small{.max_messages = 2, .max_bytes = 1'500, .overflow = Overflow::block};
+  small.max_message_size = 1'024;
+  const Queue next = service.create_queue("next", small).value();
+  const MessageId id = jobs.send("job").value().id;
+  const Consumer consumer(jobs, [&](const Delivery& job) {
+    Transaction step = Transaction().erase(job);
+    for (std::size_t i = 0; i < outputs; ++i) step.send(next, std::string(size, 'x'));
+    CHECK(!service.transact(step, {.wait_for_room = true}));
+    if (form == "recovers") service.transact(Transaction().erase(job).send(next, "x")).value();
+    if (form == "own words" || form == "client") throw std::runtime_error(form);
+  });
+  rig.run_for(3s);
+  CHECK(consumer.statistics().handled == 1);
+  CHECK(consumer.statistics().failed == (form == "recovers" ? 0 : 1));
+  REQUIRE(jobs.statistics().value().parked == (form == "recovers" ? 0 : 1));
+  if (form != "recovers") CHECK_THAT(jobs.get(id).value().failure.last_error, ContainsSubstring(reason));
+}
+
+TEST_CASE("a job is rejected if it publishes more than a subscriber can ever hold (S94)") {
+  const std::string second = GENERATE("wanted", "other");
+  SimRig rig({.peers = 1, .full_stack = true});
+  const Queue jobs = rig.create("publishers");
+  const Topic topic = rig.leading().declare_topic("news").value();
+  topic.subscribe("reader", {.subjects = {"wanted"}, .queue = {.max_messages = 1}}).value();
+  topic.publish("old", {.subject = "wanted"}).value();
+  jobs.send("job").value();
+  const Consumer consumer(jobs, [&](const Delivery& job) {
+    return rig.node(0).transact(Transaction()
+                                    .erase(job)
+                                    .publish(topic, "1", {.subject = "wanted"})
+                                    .publish(topic, "2", {.subject = second}));
+  });
+  rig.run_for(500ms);
+  CHECK(jobs.statistics().value().parked == (second == "wanted" ? 1 : 0));
+}
+
+TEST_CASE("a transaction that is too large parks only the handler's job among its deletes (S94)") {
+  HeldBackStage rig;
+  const Queue state = rig.create("state");
+  state.send("0").value();
+  const Consumer consumer(rig.jobs, [&](const Delivery& job) {
+    const Delivery held = state.receive().value().at(0);
+    const auto sent =
+        rig.node(0).transact(Transaction().erase(held).erase(job).send(rig.next, "x").send(rig.next, "y"));
+    held.release().value();
+    return sent;
+  });
+  rig.run_for(1s);
+  CHECK(rig.jobs.statistics().value().parked == 1);
+  CHECK(state.statistics().value().ready == 1);
+}
+
+void settle_own_job(HeldBackStage& rig, const Queue& queue, const Delivery& job, std::string_view form) {
+  if (form == "transact") rig.node(0).transact(Transaction().erase(job)).value();
+  if (form == "erase") job.erase().value();
+  if (form == "done") job.done("result").value();
+  if (form == "reject") job.reject("broken").value();
+  if (form == "nack") job.nack({.delay = 1h}).value();
+  if (form == "release") job.release_in(1h).value();
+  if (form == "receipt") queue.erase(job.receipt()).value();
+  if (form == "batch") queue.erase(std::vector{job}).value();
+  if (form == "async") queue.erase_async(job, {}, RunOn::any_thread);
+  if (form == "receipts") queue.erase_receipts_async(std::vector{job.receipt()}, {}, RunOn::any_thread);
+  rig.run_for(100ms);
+}
+
+TEST_CASE("a consumer makes no call for a message that its handler has settled (S94)") {
+  const std::string form = GENERATE("transact", "erase", "done", "reject", "nack", "release", "receipt",
+                                    "batch", "async", "receipts");
+  CAPTURE(form);
+  HeldBackStage rig;
+  const Queue queue = rig.create("q");
+  queue.send("job").value();
+  const auto commits = [&rig] { return rig.observer(0).counter("log.commits"); };
+  std::uint64_t settled_at = 0;
+  const Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery& job) {
+    settle_own_job(rig, queue, job, form);
+    settled_at = commits();
+  });
+  rig.run_for(500ms);
+  REQUIRE(consumer.statistics().handled == 1);
+  CHECK(commits() == settled_at);
+}
+
+TEST_CASE("the rest of a FIFO group runs only if the handler's own settlements leave it leased (S44)") {
+  const std::string form = GENERATE("transact", "erase", "reject", "nack", "nack and erase");
+  CAPTURE(form);
+  HeldBackStage rig;
+  const Queue queue = rig.create("q", {.type = QueueType::fifo});
+  for (const char* body : {"1", "2", "3"}) queue.send(body, {.group_id = "g"}).value();
+  std::string started;
+  const Consumer consumer(queue, {.prefetch = 3}, [&](const Delivery& job) {
+    started += job.body();
+    if (job.body() != "1") return;
+    queue.pause().value();  // Only the messages that are still leased can run now.
+    settle_own_job(rig, queue, job, form == "nack and erase" ? "nack" : form);
+    if (form == "nack and erase") job.erase().value();
+  });
+  rig.run_for(1s);
+  CHECK(started == (form == "transact" || form == "erase" ? "123" : "1"));
 }
 
 TEST_CASE("a job that needs room in its own queue lets the jobs behind it make some (S94)") {

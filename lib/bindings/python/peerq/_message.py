@@ -5,6 +5,7 @@ from __future__ import annotations
 import abc
 import collections
 import contextlib
+import contextvars
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from ctypes import byref, c_size_t, c_void_p, create_string_buffer, string_at
@@ -46,6 +47,12 @@ ACTIONS = {"ack": 1, "nack": 2, "release": 3, "reject": 4, "extend": 5, "fail": 
 # The options of "fail" for a message that no handler has seen. It returns as if it had not been leased.
 UNSTARTED: dict[str, object] = {"cause": "unstarted"}
 
+# The messages of the handler, and of the innermost `with` block, that the current code runs in. A transaction
+# that it commits belongs to their jobs, even if it does not ack them.
+Scope = contextvars.ContextVar[Callable[[], "Message | None"]]
+handled_message: Scope = contextvars.ContextVar("handled_message", default=lambda: None)
+entered_message: Scope = contextvars.ContextVar("entered_message", default=lambda: None)
+
 # For the messages that no consumer has received. It never begins.
 _NO_SHUTDOWN = Shutdown()
 
@@ -58,27 +65,33 @@ def _describe(exception: BaseException) -> str:
 
 
 def _underlying_error(exception: BaseException) -> Error | None:
-    """Returns the Error that an exception is, was raised from, or quotes while that Error is handled."""
+    """Returns the Error that an exception is, or was raised from."""
     seen: set[int] = set()  # A chain can be a cycle.
     while not isinstance(exception, Error):
         seen.add(id(exception))
-        cause, context = exception.__cause__, exception.__context__
-        if cause is None and isinstance(context, Error) and str(context) in _describe(exception):
-            cause = context
+        cause = exception.__cause__
         if cause is None or id(cause) in seen:
             return None
         exception = cause
     return exception
 
 
-def _job_end(exception: BaseException, is_stopping: bool) -> dict[str, object]:
+def handler_failure(message: Message, reason: str, is_stopping: bool) -> dict[str, object]:
+    """For a failure that a handler has returned or raised. It passes on what the last transaction has met."""
+    failure: dict[str, object] = {"cause": "counted", "reason": reason, **message._refusal}
+    if is_stopping and failure["cause"] == "held_back":
+        failure["cause"] = "stopped"
+    return failure
+
+
+def _job_end(message: Message, exception: BaseException, is_stopping: bool) -> dict[str, object]:
     if isinstance(exception, Exception):
         error = _underlying_error(exception)
         if is_stopping and isinstance(error, (Cancelled, Closed, OutcomeUnknown)):
             return {"cause": "stopped"}
-        if error is not None and error._is_back_pressure:
+        if error is not None and error._is_back_pressure:  # The commit may have run on another thread.
             return {"cause": "stopped" if is_stopping else "held_back"}
-        return {"cause": "failed"}
+        return handler_failure(message, _describe(exception), is_stopping)
     if is_stopping or isinstance(exception, KeyboardInterrupt):
         return {"cause": "stopped"}
     if isinstance(exception, SystemExit):
@@ -87,9 +100,9 @@ def _job_end(exception: BaseException, is_stopping: bool) -> dict[str, object]:
     return {"cause": "cancelled"}
 
 
-def failure_of(exception: BaseException, is_stopping: bool) -> dict[str, object]:
+def failure_of(message: Message, exception: BaseException, is_stopping: bool) -> dict[str, object]:
     """Returns the options that tell the library how a job ended. The library decides what follows."""
-    return {"reason": _describe(exception), **_job_end(exception, is_stopping)}
+    return {"reason": _describe(exception), **_job_end(message, exception, is_stopping)}
 
 
 def _no_referent() -> None:
@@ -122,7 +135,7 @@ class Leased(abc.ABC):
             for index, (message, error) in enumerate(zip(messages, errors)):
                 if error is None and action != "extend":
                     message._settled = True
-                    message._settled_by = action
+                    message._settled_by = "reject" if options.get("cause") == "too_large" else action
                 if error is None and action == "reject" and not message._has_parked_group:
                     record = Record(library.peerq_results_record(results, index), results)
                     if record.read("group_parked", "bool"):
@@ -196,6 +209,8 @@ class Message(Leased):
     # The messages of its receive, in order.
     _siblings: Sequence[weakref.ref[Message]] = ()
     _has_parked_group = False
+    # The options of "fail" that say why the library has refused the job's last transaction, if that matters.
+    _refusal: Mapping[str, object] = {}
 
     def __init__(self, handle: Handle | BorrowedMessage, body: bytes) -> None:
         # Another thread can replace a borrowed one, so hold a reference while using a pointer from it.
@@ -282,15 +297,24 @@ class Message(Leased):
     def __enter__(self) -> Message:
         self._unattended.clear()
         self._is_handed_over = True
+        if (outer := entered_message.get())() is not self:
+            self._outer_block = outer
+            entered_message.set(weakref.ref(self))
         return self
+
+    def _close_scope(self) -> None:
+        if entered_message.get()() is self:  # A block may end on another thread than it began.
+            entered_message.set(self._outer_block)
 
     async def __aenter__(self) -> Message:
         return self.__enter__()
 
     def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        self._close_scope()
         self._end_block(exception)
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        self._close_scope()
         await self._end_block_async(exception)
 
     def _end_block(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
@@ -320,9 +344,11 @@ class Message(Leased):
             return Call.finished(None)
         if exception is None:
             return self._ack_outside_transactions([self])
-        end = failure_of(exception, self._consumer_shutdown.has_begun)
+        end = failure_of(self, exception, self._consumer_shutdown.has_begun)
         if job := self._job:  # Its worker logs the failure.
             job.block_exception = exception
+            if isinstance(exception, Exception) and (reason := job.overdue_reason()):
+                end = {"cause": "counted", "reason": reason}
             end["quiet"] = True
         return self._settle_only([self], "fail", end)
 
@@ -655,13 +681,13 @@ def return_unfinished(consumed: set[weakref.ref[Message]], exception: BaseExcept
 
     If an exception closes the service, they return as from a `with` block that it has ended.
     """
-    end = None if exception is None else failure_of(exception, is_stopping=True)
     for reference in consumed.copy():
         message = reference()
         # A worker's handler that is still running keeps the rest of its lease.
         if message is None or message._settled or message._is_handed_over or message._job:
             continue
         message._is_handed_over = True
+        end = None if exception is None else failure_of(message, exception, is_stopping=True)
         give_back(message._handle, end or {"cause": "stopped"})
 
 

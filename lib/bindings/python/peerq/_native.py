@@ -63,7 +63,7 @@ PROTOTYPES = {
     "declare_topic": "i:psppp", "open_topic": "i:pspp", "describe_topic": "i:pspp", "list_topics": "i:pppp",
     "delete_topic": "i:psp", "topic_subscribe": "i:psppp", "topic_unsubscribe": "i:pspp",
     "topic_statistics": "i:ppp", "topic_free": "v:p", "publish_start": "i:ppppzppp", "results_queues": "z:pz",
-    "transaction_publish": "i:pppzpp",
+    "transaction_publish": "i:pppzpp", "transaction_too_large": "i:p",
 }
 # Converting an argument to its declared type costs more than passing it. These calls are made per message,
 # so only this many of their parameters are declared. Never pass an address to the others as a Python int.

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from ._call import Call, awaitable, blocking
 from ._errors import Error, InvalidArgument
 from ._json import encode_json
-from ._message import Message
+from ._message import Message, entered_message, handled_message
 from ._native import Handle, invoke, library
 from ._options import Body, Duration, Option, make_options, to_bytes
 from ._queue import Queue, Sent, read_all_sent
@@ -18,6 +18,24 @@ from ._topics import Topic
 def _give_back(messages: list[Message], exception: BaseException) -> None:
     for message in messages:
         message._transaction_failed(exception)
+
+
+def _jobs_of(acked: list[Message]) -> list[Message]:
+    """The messages whose jobs a transaction belongs to, if it is committed here."""
+    return [each for each in (handled_message.get()(), entered_message.get()(), *acked) if each is not None]
+
+
+def _note_refusal(handle: Handle, acked: list[Message], jobs: list[Message], error: Error) -> None:
+    """The library's own record would miss a job that is not acked, or whose lease a supervisor holds."""
+    if library.peerq_transaction_held_back(handle):
+        error._is_back_pressure = True
+        for message in jobs:
+            message._refusal = {"cause": "held_back"}
+    elif library.peerq_transaction_too_large(handle):
+        for message in jobs:
+            # Of several messages, any might be the one whose output is too large.
+            if len(acked) <= 1 or message is handled_message.get()():
+                message._refusal = {"cause": "too_large", "reason": f"{error.code}: {error}"}
 
 
 class Transaction:
@@ -95,7 +113,11 @@ class Transaction:
     def _add(self, function: Callable[..., int], target: Handle, body: Body,
              options: Mapping[str, object]) -> None:
         data = to_bytes(body, "the body")
-        invoke(function, self._handle, target, data, len(data), make_options(options))
+        try:
+            invoke(function, self._handle, target, data, len(data), make_options(options))
+        except Error as error:
+            _note_refusal(self._handle, self._acked, _jobs_of(self._acked), error)
+            raise
         self._is_empty = False
 
     def _commit(self, *, timeout: Duration | None = None,
@@ -115,7 +137,7 @@ class Transaction:
         def fail(exception: BaseException) -> None:
             watches.close()
             if isinstance(exception, Error):
-                exception._is_back_pressure = bool(library.peerq_transaction_held_back(handle))
+                _note_refusal(handle, acked, jobs, exception)
             _give_back(acked, exception)
 
         self._check_open()
@@ -127,6 +149,9 @@ class Transaction:
         handle, acked = self._end()
         if self._is_empty:
             return Call.finished([])
+        jobs = _jobs_of(acked)
+        for message in jobs:
+            message._refusal = {}
         try:
             call = Call.start(read, library.peerq_transaction_start, handle, options)
         except Error as error:

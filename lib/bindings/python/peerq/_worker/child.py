@@ -171,6 +171,7 @@ class ForwardedMessage(Message):
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
         import asyncio
 
+        self._close_scope()
         await asyncio.to_thread(self.__exit__, kind, exception, traceback)
 
 

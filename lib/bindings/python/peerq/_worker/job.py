@@ -13,12 +13,13 @@ import textwrap
 import threading
 import time
 import traceback
+import weakref
 from collections.abc import Awaitable, Callable, Iterator
 from types import CoroutineType, FrameType
 from typing import TYPE_CHECKING, Any
 
 from .._errors import chain_of
-from .._message import Message, failure_of
+from .._message import Message, failure_of, handled_message, handler_failure
 from .._warnings import get_logger, print_to_default_log, printable
 from .returned import Returned
 
@@ -33,7 +34,7 @@ INTERRUPTED: FailOptions = {"cause": "stopped"}
 
 
 def counted_failure(reason: str) -> FailOptions:
-    return {"cause": "failed", "reason": reason}
+    return {"cause": "counted", "reason": reason}
 
 
 def is_held_back(failure: FailOptions) -> bool:
@@ -180,6 +181,7 @@ class Job:
         self._thread_id = threading.get_ident()
         if current_greenlet := getattr(sys.modules.get("greenlet"), "getcurrent", None):
             self._greenlet = current_greenlet()
+        outer = handled_message.set(weakref.ref(self.message))
         try:
             result = handler(self.message)
             if result is None or isinstance(result, CoroutineType):
@@ -188,6 +190,7 @@ class Job:
         except BaseException as exception:
             self.exception = exception
         finally:
+            handled_message.reset(outer)
             self._thread_id = 0
             self._greenlet = None
         return None
@@ -206,6 +209,7 @@ class Job:
         """Run it in a task of its own, which a request to stop cancels."""
         import asyncio
 
+        handled_message.set(weakref.ref(self.message))
         self._task = asyncio.current_task()
         self._awaitable = rest
         self._thread_id = threading.get_ident()
@@ -250,11 +254,11 @@ class Job:
         elif self._has_seen_request and self.stop_cause is StopCause.SHUTDOWN:
             failure = INTERRUPTED
         elif self.exception is not None:
-            failure = failure_of(self.exception, is_stopping)
+            failure = failure_of(self.message, self.exception, is_stopping)
         elif self._has_seen_request:
             failure = counted_failure("the job lost its lease")
         elif self._returned is not None and self._returned.is_false:
-            failure = counted_failure("the handler returned False")
+            failure = handler_failure(self.message, "the handler returned False", is_stopping)
         else:
             return None
         return self.report(failure)
