@@ -492,7 +492,8 @@ int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const
 int peerq_consumer_ack(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                        peerq_error** error);
 /** Like peerq_consumer_ack, but while the window is open, it returns at once and sets `*call` to NULL. The
- * delete then follows within 10 ms. If it fails and the message may return, that is only logged. */
+ * delete then follows within 10 ms. If it fails and the message may return, that is only logged. It leaves
+ * a message alone that this process has already settled. */
 int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                              peerq_error** error);
 /** A quick call that sends those deletes, releases what was received ahead, and ends with their answers. */

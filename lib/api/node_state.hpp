@@ -485,7 +485,8 @@ struct DeliveryState {
   std::atomic<bool> is_kept{false};
   /// Whether an accessor of the `Delivery` was called; see `release_if_unread`.
   std::atomic<bool> is_read{false};
-  /// Empty until this process has seen a settlement of the message succeed.
+  /// Empty until this process has seen a settlement of the message succeed. In a FIFO queue, it is `unknown`
+  /// after a delete that may have followed a nack or the lease's end.
   std::atomic<std::optional<MessageFate>> settled_as{};
   /// Written by the transactions of its job.
   BackPressureRecord back_pressure;

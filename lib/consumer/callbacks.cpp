@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <mutex>
 #include <new>
@@ -44,13 +45,6 @@ WaitGraph& wait_graph() noexcept {
   return *graph;
 }
 
-/// Unlike a thread's id, it is never reused.
-std::uint64_t number_of_this_thread() noexcept {
-  static std::atomic<std::uint64_t> last{0};
-  thread_local const std::uint64_t number = ++last;
-  return number;
-}
-
 }  // namespace
 
 void run_on_callback_lane(NodeState& node, Task task) {
@@ -81,9 +75,11 @@ void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std
   node.core().executor().post(port::Lane::helper, std::move(request));
 }
 
-void LoopThread::note_task() noexcept { number_ = number_of_this_thread(); }
-
-bool LoopThread::is_caller() const noexcept { return number_ == number_of_this_thread(); }
+std::uint64_t number_of_this_thread() noexcept {
+  static std::atomic<std::uint64_t> last{0};
+  thread_local const std::uint64_t number = ++last;
+  return number;
+}
 
 UserCode::UserCode(ConsumerKey consumer, Kind kind) noexcept
     : consumer_(consumer), kind_(kind), outer_(std::exchange(innermost_user_code, this)) {}

@@ -1,7 +1,6 @@
 #pragma once
 // How a consumer calls user code, and how it avoids waiting for user code that is waiting for it.
 
-#include <atomic>
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
@@ -24,19 +23,8 @@ void run_on_callback_lane(NodeState& node, Task task);
 void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std::stop_source& source,
                                 const sigset_t& mask, bool may_start_thread);
 
-/// The thread that has run an executor's latest task. **Thread** any.
-class LoopThread {
- public:
-  /// Called by each task.
-  void note_task() noexcept;
-  bool has_run_task() const noexcept { return number_ != none; }
-  bool is_caller() const noexcept;
-
- private:
-  static constexpr std::uint64_t none = 0;
-
-  std::atomic<std::uint64_t> number_{none};
-};
+/// Unlike a thread's id, it is never reused. It is not 0.
+std::uint64_t number_of_this_thread() noexcept;
 
 /// Marks the calling thread as running user code on behalf of a consumer.
 class UserCode {

@@ -9,7 +9,6 @@
 #include "api/queue/receive.hpp"
 #include "api/queue/settle.hpp"
 #include "call/batches.hpp"
-#include "call/tasks.hpp"
 #include "consumer/crashing_jobs.hpp"
 #include "peerq/base/assert.hpp"
 
@@ -103,10 +102,8 @@ void WorkerDriver::start(Requests& requests) {
   if (requests.receive) receive(*requests.receive);
   if (batch) batch->end();
   if (requests.check_leases_at != SteadyTime::never()) leases_->arm(requests.check_leases_at);
-  if (const SteadyTime at = requests.check_at; at != SteadyTime::never()) {
-    node().call_at(
-        at, node::while_alive(*this, [at](WorkerDriver& self) { self.contain([&] { self.check(at); }); }));
-  }
+  if (const SteadyTime at = requests.check_at; at != SteadyTime::never())
+    call_at(at, [this, at] { check(at); });
 }
 
 // Receiving
@@ -119,12 +116,7 @@ void WorkerDriver::read_options_if_due(SteadyTime time) {
 void WorkerDriver::read_options() {
   read_queue_options(queue_, [weak = weak_from_this()](const Result<QueueOptions>& options) {
     const auto self = weak.lock();
-    if (self == nullptr || !options) return;
-    self->contain([&] {
-      Lock lock(self->mutex_);
-      self->intake_.window().set_options(*options);
-      self->advance(lock);
-    });
+    if (self != nullptr && options) self->update([&] { self->intake_.window().set_options(*options); });
   });
 }
 

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "call/tasks.hpp"
 #include "consumer/dispatch_order.hpp"
 #include "consumer/intake.hpp"
 #include "consumer/leases.hpp"
@@ -153,10 +154,25 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
     if (!node().contain(std::move(work))) give_up();
   }
   void give_up();
+  /// Makes a change under the lock, and acts on it.
+  template <class Change>
+  void update(Change change) {
+    contain([&] {
+      Lock lock(mutex_);
+      change();
+      advance(lock);
+    });
+  }
+  /// Runs `task`, which may refer to the worker, unless that is gone by then.
+  template <class Work>
+  void call_at(SteadyTime at, Work task) {
+    node().call_at(at, node::while_alive(*this, [task](WorkerDriver& self) { self.contain(task); }));
+  }
   template <class Self>
   std::shared_ptr<Self> shared(this Self& self) {
     return std::static_pointer_cast<Self>(self.shared_from_this());
   }
+  bool has_tokens() const noexcept { return has_tokens_; }
   NodeState& node() const noexcept { return *Access::handle(queue_)->node; }
   SteadyTime now() const noexcept { return node().core().clock().steady(); }
 

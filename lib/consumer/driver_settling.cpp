@@ -57,11 +57,11 @@ void WorkerDriver::finish(Lock lock, const HeldPtr& held, const Decision& decisi
 }
 
 void WorkerDriver::let_go(const HeldPtr& held) {
-  const MessageFate fate = own_fate(held->delivery);
-  end_job(*held, Access::state(held->delivery)->own_settlement == OwnSettlement::nack);
+  const DeliveryState& job = *Access::state(held->delivery);
+  end_job(*held, job.own_settlement == OwnSettlement::nack);
   held->settled = true;
   held_.erase(*held);
-  pass_fate_on(*held, fate);
+  pass_fate_on(*held, job.settled_as.load().value_or(MessageFate::unknown));
 }
 
 void WorkerDriver::take_back(const HeldPtr& held) {

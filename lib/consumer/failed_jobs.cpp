@@ -100,21 +100,12 @@ class JobReturnTime {
   SteadyTime deadline_;
 };
 
-/// What the return of a message depends on.
-struct JobAttempt {
-  MessageId id;
-  std::uint32_t receive_count = 0;
-  std::uint32_t lease_number = 0;
-  /// The message is a delivery that this process had not tried to settle before.
-  bool was_unsettled = false;
-};
-
 /// The state of a return. The handler of the request in flight owns it.
 struct JobReturn {
   JobReturnTime time;
   std::vector<Delivery> deliveries;
-  /// One for each message.
-  std::vector<JobAttempt> attempts = {};
+  /// For each message: this process had not tried to settle it before.
+  std::vector<bool> was_unsettled = {};
   FailedJob job;
   UniqueFunction<void(ReturnedJobs)> answer;
   ReturnedJobs results;
@@ -134,7 +125,7 @@ struct JobReturn {
     for (std::size_t i = 0; i < positions.size(); ++i) {
       const std::size_t position = positions[i];
       results[position] = batch ? (*batch)[i] : Result<Returned>(batch.error());
-      if (results[position].error() == errc::message_not_found && attempts[position].was_unsettled)
+      if (results[position].error() == errc::message_not_found && was_unsettled[position])
         note_missing(deliveries[position]);
     }
   }
@@ -235,15 +226,15 @@ void reject_oversized_jobs(std::unique_ptr<JobReturn> work) {
 /// a last attempt is nacked, which stores its reason.
 void expire_crashed_jobs(std::unique_ptr<JobReturn> work, const QueueOptions& options) {
   const auto crashed = std::ranges::find_if(work->to_nack, [&](std::size_t position) {
-    return options.max_receives == 0 || work->attempts[position].receive_count < options.max_receives;
+    return options.max_receives == 0 || work->deliveries[position].receive_count() < options.max_receives;
   });
   if (crashed == work->to_nack.end()) return nack_counted_jobs(std::move(work));
   const std::size_t position = *crashed;
   work->to_nack.erase(crashed);
-  const JobAttempt one = work->attempts[position];
   const Delivery delivery = work->deliveries[position];
   const RetryPolicy policy = node::retry_policy_in_force(options.retry);
-  const Milliseconds backoff(engine::retry_delay_ms(policy, one.receive_count, one.id, one.lease_number));
+  const Milliseconds backoff(
+      engine::retry_delay_ms(policy, delivery.receive_count(), delivery.id(), delivery.attempt()));
   // An extension by 0 is a nack.
   const Milliseconds left =
       std::max(std::min(backoff, Access::state(delivery)->lease_length), Milliseconds(1));
@@ -261,11 +252,9 @@ void expire_crashed_jobs(std::unique_ptr<JobReturn> work, const QueueOptions& op
 
 void log_failed_job(const Queue& queue, const Delivery& delivery, std::string_view reason) {
   if (was_cancelled(delivery)) return;
-  Access::handle(queue)->node->core().observer().log(
-      LogLevel::warning,
-      fmt::format("queue {}: the handler failed on attempt {} of message {}: {}", queue.name(),
-                  delivery.receive_count(), to_string(delivery.id()),
-                  reason.empty() ? "no reason given" : reason.substr(0, logged_reason_max)));
+  Access::handle(queue)->node->warn(fmt::format(
+      "queue {}: the handler failed on attempt {} of message {}: {}", queue.name(), delivery.receive_count(),
+      to_string(delivery.id()), reason.empty() ? "no reason given" : reason.substr(0, logged_reason_max)));
 }
 
 }  // namespace
@@ -273,10 +262,9 @@ void log_failed_job(const Queue& queue, const Delivery& delivery, std::string_vi
 void warn_if_job_may_crash(const Queue& queue, const Delivery& delivery) noexcept {
   if (!is_crash_suspect(delivery)) return;
   try {
-    Access::handle(queue)->node->core().observer().log(
-        LogLevel::warning,
-        fmt::format("queue {}: starting attempt {} of message {}; {}", queue.name(), delivery.receive_count(),
-                    to_string(delivery.id()), crash_reason(delivery)));
+    Access::handle(queue)->node->warn(fmt::format("queue {}: starting attempt {} of message {}; {}",
+                                                  queue.name(), delivery.receive_count(),
+                                                  to_string(delivery.id()), crash_reason(delivery)));
   } catch (const std::bad_alloc&) {
     // The job runs without the warning.
   }
@@ -320,8 +308,7 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
     } else {
       (counts_as_attempt(end, deliveries[i]) ? work->to_nack : work->to_release).push_back(i);
     }
-    work->attempts.push_back({deliveries[i].id(), deliveries[i].receive_count(), deliveries[i].attempt(),
-                              !may_be_settled(deliveries[i])});
+    work->was_unsettled.push_back(!may_be_settled(deliveries[i]));
   }
   if (work->to_nack.empty() || work->job.delay) return reject_oversized_jobs(std::move(work));
   if (!work->job.is_quiet) {

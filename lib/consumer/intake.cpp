@@ -82,10 +82,4 @@ std::optional<AheadTerms> WorkerIntake::terms_of(const PlannedReceive& plan, std
   return AheadTerms{.mark = plan.mark, .until = now + ReceiveWindow::hold_max};
 }
 
-std::stop_source WorkerIntake::take_cancellation() {
-  std::stop_source taken;
-  taken.swap(cancellation_);
-  return taken;
-}
-
 }  // namespace peerq::detail

@@ -10,6 +10,7 @@
 #include <optional>
 #include <span>
 #include <stop_token>
+#include <utility>
 
 #include "consumer/dispatch_order.hpp"
 #include "consumer/isolation.hpp"
@@ -76,7 +77,7 @@ class WorkerIntake {
                                      const Delivery& delivery, bool has_slot, SteadyTime now) const noexcept;
   std::size_t receives() const noexcept { return receives_; }
   /// Stopping the returned source cancels the receives now in flight, and no later ones.
-  std::stop_source take_cancellation();
+  std::stop_source take_cancellation() { return std::exchange(cancellation_, std::stop_source()); }
 
   /// How many messages the worker should hold or request now.
   std::size_t wanted() const noexcept { return with_slots(window_.size()); }

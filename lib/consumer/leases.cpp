@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "call/tasks.hpp"
 #include "consumer/settlement.hpp"
 #include "peerq/base/assert.hpp"
 
@@ -79,10 +80,7 @@ void LeaseKeeper::arm(SteadyTime at) {
     if (at >= armed_at_) return;
     armed_at_ = at;
   }
-  const auto fired = [weak = weak_from_this(), at] {
-    if (const auto self = weak.lock()) self->check(at);
-  };
-  node().call_at(at, fired);
+  node().call_at(at, node::while_alive(*this, [at](LeaseKeeper& self) { self.check(at); }));
 }
 
 void LeaseKeeper::check(SteadyTime armed_for) {

@@ -81,6 +81,7 @@ void LoopWorker::erase(const LoopPtr& loop, const Delivery& delivery, SettleAnsw
 }
 
 bool LoopWorker::erase_later(const LoopPtr& loop, const Delivery& delivery) {
+  if (Access::state(delivery)->settled_as.load()) return true;
   Lock lock(mutex());
   if (!is_job_of(*loop, delivery) || node().has_failed() || !may_delay_delete(*loop->job)) return false;
   const HeldPtr job = std::exchange(loop->job, nullptr);
@@ -102,13 +103,11 @@ bool LoopWorker::give_back(const HeldPtr& job) {
 }
 
 void LoopWorker::end_loop(JobLoop& loop) {
-  contain([&] {
-    Lock lock(mutex());
+  update([&] {
     loop.has_ended = true;
     if (std::exchange(loop.is_slot, false)) --loops_;
     end_job_of(loop);
     begin_flush(/*keeps_lone=*/true);
-    advance(lock);
   });
 }
 
@@ -276,20 +275,14 @@ bool LoopWorker::begin_flush(bool keeps_lone) {
 
 bool LoopWorker::flush(bool keeps_lone) {
   bool is_in_flight = false;
-  contain([&] {
-    Lock lock(mutex());
-    is_in_flight = begin_flush(keeps_lone);
-    advance(lock);
-  });
+  update([&] { is_in_flight = begin_flush(keeps_lone); });
   return is_in_flight;
 }
 
 void LoopWorker::stop() {
-  contain([this] {
-    Lock lock(mutex());
+  update([this] {
     begin_stop(errc::closed);
     begin_flush(/*keeps_lone=*/false);
-    advance(lock);
   });
 }
 

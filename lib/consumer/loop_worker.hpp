@@ -64,7 +64,8 @@ class LoopWorker final : public WorkerDriver {
   void next(const LoopPtr& loop, std::stop_token stop, UniqueFunction<void(Result<LoopJob>)> answer);
   /// Deletes a message, which need not be the loop's job.
   void erase(const LoopPtr& loop, const Delivery& delivery, SettleAnswer answer);
-  /// Returns whether the message will be deleted in a batch. Otherwise the caller must call `erase`.
+  /// Returns whether the message will be deleted in a batch, or was settled by its job. Otherwise the caller
+  /// must call `erase`.
   bool erase_later(const LoopPtr& loop, const Delivery& delivery);
   /// Releases a job that has not reached the program. False if it no longer counts as running.
   bool give_back(const HeldPtr& job);

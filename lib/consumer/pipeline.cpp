@@ -71,9 +71,8 @@ class ConsumerPipeline::CoroutineCall {
 ConsumerPipeline::ConsumerPipeline(const Queue& queue, PipelineDependencies dependencies,
                                    std::shared_ptr<HandlerRunner> runner)
     : WorkerDriver(queue, worker_options(queue, dependencies.options), dependencies.options.concurrency,
-                   runner->is_interruptible()),
+                   runner->takes_token() || dependencies.host != nullptr),
       with_(std::move(dependencies)),
-      is_interruptible_(runner->is_interruptible()),
       runner_(std::move(runner)) {}
 
 void ConsumerPipeline::start() {
@@ -123,13 +122,7 @@ void ConsumerPipeline::note_receive(Lock& lock, const PlannedReceive& plan,
   if (ends_consumer(error.code) && !is_message_corrupt) {
     stop(error);
   } else {
-    node().call_at(now() + receive_retry, [weak = weak()] {
-      const auto self = weak.lock();
-      if (self == nullptr) return;
-      Lock again(self->mutex());
-      self->is_paused_ = false;
-      self->advance(again);
-    });
+    call_at(now() + receive_retry, [this] { update([this] { is_paused_ = false; }); });
   }
   report(error);
   lock.lock();
@@ -145,16 +138,16 @@ void ConsumerPipeline::call_executor() {
     ++executor_calls_;
     is_first = !std::exchange(watches_executor_, true);
   }
-  if (is_first && !node().is_simulated()) watch_executor();
+  if (is_first && !node().is_simulated()) contain([this] { watch_executor(); });
   try {
     const port::SignalMask mask(creator_mask_);
     const UserCode scope(with_.key, UserCode::Kind::executor);
     // The task counts once in `scheduled_`, even if the executor runs it again. It must not own the pipeline,
     // which may own the executor, and a stopped executor keeps its queued tasks.
-    with_.options.executor([weak = weak()]() mutable {
+    with_.options.executor([weak = std::weak_ptr(shared())]() mutable {
       const auto pipeline = std::exchange(weak, {}).lock();
       if (pipeline == nullptr) return;
-      pipeline->loop_.note_task();
+      pipeline->loop_thread_ = number_of_this_thread();
       pipeline->run_next();
     });
   } catch (...) {
@@ -172,16 +165,13 @@ void ConsumerPipeline::call_executor() {
 
 /// Before the first task, the loop's thread is unknown, so a call that blocks it cannot be refused.
 void ConsumerPipeline::watch_executor() {
-  const auto check = [weak = weak()] {
-    const auto self = weak.lock();
-    if (self == nullptr || self->loop_.has_run_task() || self->is_stopping()) return;
-    self->node().core().observer().log(
-        LogLevel::warning,
-        fmt::format("queue {}: the consumer's executor has run no task in {} s; if it is an event loop, run "
-                    "it, and do not block its thread, as drain() does",
-                    self->queue().name(), first_task_patience.count()));
-  };
-  contain([&] { node().call_at(now() + first_task_patience, check); });
+  call_at(now() + first_task_patience, [this] {
+    if (loop_thread_ != 0 || is_stopping()) return;
+    node().warn(
+        fmt::format("queue {}: the consumer's executor has run no task in {} s; if it is an event loop, "
+                    "run it, and do not block its thread, as drain() does",
+                    queue().name(), first_task_patience.count()));
+  });
 }
 
 /// A task takes its message only when it runs, so stopping never waits for a task that is still queued.

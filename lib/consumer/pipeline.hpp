@@ -89,7 +89,8 @@ class ConsumerPipeline final : public WorkerDriver {
   /// Whether the calling thread is the event loop on which the handlers start, or may be: an executor of
   /// unknown kind counts as one.
   bool is_on_loop() const noexcept {
-    return with_.options.executor_kind != ExecutorKind::pool && loop_.is_caller() && !node().is_simulated();
+    return with_.options.executor_kind != ExecutorKind::pool && loop_thread_ == number_of_this_thread() &&
+           !node().is_simulated();
   }
 
  private:
@@ -114,14 +115,12 @@ class ConsumerPipeline final : public WorkerDriver {
   void finished(const HeldPtr& held, const Verdict& verdict, std::shared_ptr<HandlerRunner>& runner);
   HeldList running() const;
   void watch_interrupted();
-  std::weak_ptr<ConsumerPipeline> weak() { return shared(); }
 
   const PipelineDependencies with_;
-  /// Whether the handler needs a stop token.
-  const bool is_interruptible_;
   /// The node's threads block signals, which a thread or process that user code starts there would inherit.
   const sigset_t creator_mask_ = port::SignalsBlocked().previous();
-  LoopThread loop_;
+  /// The number of the thread that has run the executor's latest task, or 0.
+  std::atomic<std::uint64_t> loop_thread_{0};
 
   // The driver's mutex guards the fields below that are not atomic.
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "consumer/pipeline.hpp"
@@ -24,7 +25,8 @@ void ConsumerPipeline::stop(const Error& cause) {
     begin_stop(cause);
     lock.unlock();
     if (was_running && cause.code != errc::ok) with_.errors->note_end(cause);
-    announce_stop(queue());
+    // This ends the waits of its deliveries' transactions (S112).
+    std::stop_source(Access::handle(queue())->consumer_stop).request_stop();
     lock_and_advance();
   });
 }
@@ -58,10 +60,7 @@ void ConsumerPipeline::advance_stop(Lock& lock) {
   ++changes_;
   changed_.notify_all();
   for (auto& task : tasks) run_on_callback_lane(node(), std::move(task));
-  if (!sets_timer) return;
-  node().call_at(now() + limits::settlement_patience, [weak = weak()] {
-    if (const auto self = weak.lock()) self->abandon_requests();
-  });
+  if (sets_timer) call_at(now() + limits::settlement_patience, [this] { abandon_requests(); });
 }
 
 void ConsumerPipeline::abandon_requests() {
@@ -103,7 +102,7 @@ std::string ConsumerPipeline::describe_running() const {
 
 void ConsumerPipeline::warn_of_running(std::string_view consequence) const {
   std::string line = describe_running();
-  if (!line.empty()) node().core().observer().log(LogLevel::warning, line.append(consequence));
+  if (!line.empty()) node().warn(line.append(consequence));
 }
 
 void ConsumerPipeline::watch_interrupted() {
@@ -111,17 +110,14 @@ void ConsumerPipeline::watch_interrupted() {
     const std::lock_guard lock(mutex());
     if (progress().running == 0 || std::exchange(watching_, true)) return;
   }
-  const auto check = [weak = weak()] {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    self->warn_of_running("; the consumer cannot stop until its handlers obey their stop tokens or finish");
-  };
-  node().call_at(now() + interrupt_patience, check);
+  call_at(now() + interrupt_patience, [this] {
+    warn_of_running("; the consumer cannot stop until its handlers obey their stop tokens or finish");
+  });
 }
 
 void ConsumerPipeline::interrupt_handlers() {
   contain([this] { watch_interrupted(); });
-  if (!is_interruptible_) return;
+  if (!has_tokens()) return;
   const UserCode scope(with_.key, UserCode::Kind::other);
   // Without a list of them, because a destructor calls this.
   const auto next = [this] {
@@ -134,7 +130,7 @@ void ConsumerPipeline::interrupt_handlers() {
 }
 
 void ConsumerPipeline::interrupt(const HeldList& jobs) {
-  if (!is_interruptible_) return;
+  if (!has_tokens()) return;
   for (const auto& held : jobs) {
     request_stop_in_background(node(), with_.key, held->stop, creator_mask_, !with_.options.executor);
   }
@@ -142,23 +138,14 @@ void ConsumerPipeline::interrupt(const HeldList& jobs) {
 
 void ConsumerPipeline::interrupt_handlers_at(SteadyTime at) {
   if (at == SteadyTime::never() || running().empty()) return;
-  const auto stop_tokens = [weak = weak()] {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    self->watch_interrupted();
-    self->interrupt(self->running());
-  };
-  node().call_at(at, stop_tokens);
+  call_at(at, [this] {
+    watch_interrupted();
+    interrupt(running());
+  });
 }
 
 void ConsumerPipeline::abandon_handlers() {
-  contain([this] {
-    HeldList messages = running();
-    Lock lock(mutex());
-    std::erase_if(messages, [](const HeldPtr& held) { return held->settled; });
-    release(messages);
-    advance(lock);
-  });
+  update([this] { release(held() | std::views::filter(&Held::is_running) | std::ranges::to<HeldList>()); });
 }
 
 bool ConsumerPipeline::wait(SteadyTime until, const std::function<bool(const ConsumerActivity&)>& reached) {

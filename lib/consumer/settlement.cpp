@@ -155,14 +155,10 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerE
   return decision;
 }
 
-MessageFate own_fate(const Delivery& delivery) noexcept {
-  return Access::state(delivery)->settled_as.load().value_or(MessageFate::unknown);
-}
-
 void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
                     SettlementAnswer answer) {
   if (decision.own == OwnSettlement::none) return apply_outcome(queue, delivery, decision, std::move(answer));
-  if (is_known_settled(delivery)) return answer({own_fate(delivery)});
+  if (const auto fate = Access::state(delivery)->settled_as.load()) return answer({*fate});
   // A delete succeeds even after a nack (S32), but an extension succeeds only while the lease is live. So an
   // extension tells whether a settlement took effect whose success this process has not seen.
   auto probed = [queue, delivery, decision,
@@ -188,11 +184,6 @@ Queue with_consumer_role(const Queue& queue, bool is_of_consumer) {
     handle->free_retries = std::make_shared<FreeRetries>();
   }
   return Access::queue(std::move(handle));
-}
-
-void announce_stop(const Queue& queue) {
-  std::stop_source source = Access::handle(queue)->consumer_stop;
-  source.request_stop();
 }
 
 bool has_lease_ended(errc code) {

@@ -36,10 +36,6 @@ inline bool removes_message(const Decision& decision) noexcept {
          (decision.outcome.kind == Outcome::Kind::done || decision.outcome.kind == Outcome::Kind::reject);
 }
 
-/// What this process knows to have become of the message through a settlement that it has made. It is
-/// `unknown` if none has succeeded, and also after a delete that may have followed a nack or the lease's end.
-MessageFate own_fate(const Delivery& delivery) noexcept;
-
 struct Settlement {
   MessageFate fate = MessageFate::unknown;
   Error error = {};
@@ -52,10 +48,6 @@ void apply_decision(const Queue& queue, const Delivery& delivery, const Decision
 /// Returns a copy of the handle. If `is_of_consumer` is set, closing does not wait for its asynchronous
 /// receives and settlements, or for those of its deliveries; the caller must have waited for them.
 Queue with_consumer_role(const Queue& queue, bool is_of_consumer = true);
-
-/// Tells the deliveries of a consumer's queue that it is stopping, which ends their transactions' waits
-/// (S112).
-void announce_stop(const Queue& queue);
 
 /// The error says that the lease no longer exists.
 bool has_lease_ended(errc code);

@@ -352,8 +352,7 @@ void ConsumerState::shut_down() {
     if (futures_need_caller()) node_->consumer_threads()->abandon(node_.get());
     pipeline_->abandon_handlers();
   } else if (!have_ended) {
-    node_->core().observer().log(
-        LogLevel::warning,
+    node_->warn(
         "a consumer was destroyed from a callback or handler, and other handlers are "
         "still running; call stop_async first");
   }

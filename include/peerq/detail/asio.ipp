@@ -205,7 +205,6 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
                             boost::asio::bind_cancellation_slot(call->signal.slot(), std::move(ended)));
     });
   }
-  bool is_interruptible() const noexcept override { return true; }
   bool takes_token() const noexcept override { return Form::takes_token; }
   bool returns_future() const noexcept override { return holds_future<T>(); }
   std::shared_ptr<CoroutineHost> host() const override { return host_; }

@@ -376,8 +376,6 @@ class HandlerRunner {
   /// Calls `finish` when the handler has ended, which for a coroutine is after this returns. May throw what
   /// the handler throws instead.
   virtual void run(const Delivery& delivery, std::stop_token stop, Finish finish) = 0;
-  /// Whether a stopped token can make the handler end early.
-  virtual bool is_interruptible() const noexcept = 0;
   /// Whether the handler has a parameter for the token. A coroutine is interruptible without one.
   virtual bool takes_token() const noexcept = 0;
   /// Whether its result, or that of its coroutine, can be a future.
@@ -439,7 +437,6 @@ class Runner final : public HandlerRunner {
     Verdict verdict = start(delivery, stop);
     finish(std::move(verdict));
   }
-  bool is_interruptible() const noexcept override { return Form::takes_token; }
   bool takes_token() const noexcept override { return Form::takes_token; }
   bool returns_future() const noexcept override { return holds_future<R>(); }
 

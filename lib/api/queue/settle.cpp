@@ -268,7 +268,7 @@ void note_answer(const Delivery& delivery, const node::Request& ended, std::size
   // Another attempt, whose answer is missing, may have returned the successors. A delete still succeeds then.
   const bool may_have_returned =
       state.own_settlement.load() > (is_reject ? OwnSettlement::reject : OwnSettlement::transaction);
-  if (may_have_returned || delivery.lease_left() <= Milliseconds(0))
+  if (state.group_lease != nullptr && (may_have_returned || delivery.lease_left() <= Milliseconds(0)))
     return state.note_settled(MessageFate::unknown);
   state.note_settled(item.already_returned ? MessageFate::returned : MessageFate::removed);
 }
@@ -374,10 +374,6 @@ class ReceiptBatch {
 
 bool detail::may_be_settled(const Delivery& delivery) {
   return Access::state(delivery)->own_settlement.load() > OwnSettlement::receipt;
-}
-
-bool detail::is_known_settled(const Delivery& delivery) noexcept {
-  return Access::state(delivery)->settled_as.load().has_value();
 }
 
 /// Otherwise a job that always takes too long would run for ever. A stop costs no attempt, and Celery has its

@@ -33,9 +33,6 @@ Result<Delivery> delivery_of_receipt(const Queue& queue, std::string_view receip
 /// Whether this process has tried to delete, return or reject the message.
 bool may_be_settled(const Delivery& delivery);
 
-/// Whether this process has seen such an attempt succeed, so that the message needs no further call.
-bool is_known_settled(const Delivery& delivery) noexcept;
-
 /// Whether the job's lease was kept alive and is lost, so that its attempt counts even if it is released
 /// (S65).
 bool counts_release(const Delivery& job);
