@@ -400,7 +400,7 @@ void peerq_transaction_free(peerq_transaction* transaction);
 /** 1 if its last commit failed only because a queue whose overflow is "block" had no room yet. It tells a job
  * when to give PEERQ_FAIL the cause "held_back". */
 int peerq_transaction_held_back(const peerq_transaction* transaction);
-/** 1 if its last commit, or a send since then, failed because it is too large for a limit, however empty its
+/** 1 if its last commit or send failed because it is too large for a limit, however empty its
  * queues are. It tells a job when to give PEERQ_FAIL the cause "too_large". */
 int peerq_transaction_too_large(const peerq_transaction* transaction);
 

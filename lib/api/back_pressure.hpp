@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "peerq/base/errc.hpp"
-#include "peerq/transaction.hpp"
 
 namespace peerq::detail {
 
@@ -45,9 +44,6 @@ class BackPressureRecord {
   mutable std::mutex mutex_;
   std::unique_ptr<const RefusedTransaction> refusal_;
 };
-
-/// Records the error of a transaction that could not be built. `callers_record` may be null.
-void record_unbuilt(const Transaction& transaction, const Error& error, BackPressureRecord* callers_record);
 
 /// A transaction writes to the records of the messages that it deletes. One that this thread starts within
 /// this scope also writes to `record`.

@@ -159,8 +159,8 @@ void LoopWorker::serve(Taker& taker) {
     taker.result = progress().status;
   }
   // The message of its own receive has no limit on its wait, and no flush is about it.
-  const bool has_own = std::exchange(taker.has_received, false) &&
-                       order().promote([](const HeldPtr& held) { return !held->ahead; }) != nullptr;
+  bool has_own = std::exchange(taker.has_received, false) &&
+                 order().promote([](const HeldPtr& held) { return !held->ahead; }) != nullptr;
   while (!taker.result && (has_own || !flush_deadline_) && startable() > 0) {
     // A loop may have paused for longer than the leases of a fixed window could be extended.
     const Held& first = order().next();
@@ -169,6 +169,7 @@ void LoopWorker::serve(Taker& taker) {
       break;
     }
     const HeldPtr job = take();
+    has_own = false;
     if (job == nullptr) continue;
     taker.result = LoopJob{job, taker.worker};
     // Its group's next lease does not wait for it, because nothing tells when the program has settled it.

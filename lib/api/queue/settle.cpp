@@ -273,6 +273,14 @@ void note_answer(const Delivery& delivery, const node::Request& ended, std::size
   state.note_settled(item.already_returned ? MessageFate::returned : MessageFate::removed);
 }
 
+/// The deliveries that learn the answer. With the caller's request number, it may be that of an earlier call
+/// for other messages (S18).
+std::span<const Delivery> told_of(const Leases& leases, const MadeSettle& request) {
+  if (request && (*request)->origin != engine::Origin{} && (*request)->verb != engine::Verb::extend)
+    return {};
+  return leases.held();
+}
+
 template <class R>
 PEERQ_INLINE Result<R> result_of_settle(const node::Request& ended, std::span<const Delivery> held) {
   if (ended.error.code != errc::ok) return ended.error;
@@ -286,9 +294,10 @@ template <class R>
 PEERQ_INLINE Result<R> call_settle(const Leases& leases, MadeSettle&& request) {
   if (!request) return std::move(request).error();
   const QueueHandle& queue = *leases.queue;
+  const std::span<const Delivery> told = told_of(leases, request);
   const node::BorrowedRequest<SettleRequest> borrowed(queue.node->request_pool(), std::move(*request));
   queue.node->call(borrowed.pointer(), queue.timeout);
-  return result_of_settle<R>(*borrowed, leases.held());
+  return result_of_settle<R>(*borrowed, told);
 }
 
 /// `finish` makes the result of the ended request.
@@ -312,7 +321,7 @@ void submit_settle(const Leases& leases, MadeSettle&& request, OnSettled<R>&& an
         *leases.queue, std::move(request), std::move(answer), where,
         [kept = std::move(kept)](const node::Request& ended) { return result_of_settle<R>(ended, kept); });
   };
-  const std::span<const Delivery> held = leases.held();
+  const std::span<const Delivery> held = told_of(leases, request);
   if (held.size() == 1) return submit(std::array{held.front()});
   submit(std::vector(held.begin(), held.end()));
 }

@@ -45,6 +45,8 @@ struct BuiltTransaction {
   SharedBackPressure callers_record = {};
   /// The stops of its consumers cancel the request as long as these exist.
   std::vector<std::shared_ptr<void>> stop_watches = {};
+  /// It has the caller's request number, so its result may be that of an earlier call (S18).
+  bool may_be_repeat = false;
 };
 
 Error check_size(const Transaction& transaction) {
@@ -174,19 +176,24 @@ Result<BuiltTransaction> build_transaction(NodeState& node, const Transaction& t
   if (Error error = add_sends(node, transaction, made); error.code != errc::ok) return error;
   detail::address(*made.request, *made.queues.front());
   made.request->origin = detail::origin_of(options.request);
+  made.may_be_repeat = options.request != RequestId();
   if (options.wait_for_room) wait_unless_stopping(node, made);
-  return made;
-}
-
-Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction, const TransactOptions& options,
-                              const SharedBackPressure& callers_record) {
-  auto made = build_transaction(node, transaction, options, callers_record);
-  if (!made) detail::record_unbuilt(transaction, made.error(), callers_record.get());
   return made;
 }
 
 bool exceeds_size_limit(const Error& error) {
   return error == errc::batch_too_large || error == errc::message_too_large;
+}
+
+Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction, const TransactOptions& options,
+                              const SharedBackPressure& callers_record) {
+  auto made = build_transaction(node, transaction, options, callers_record);
+  if (!exceeds_size_limit(made.error())) return made;
+  const RefusedTransaction refusal{made.error(), RefusedTransaction::Cause::too_large};
+  if (callers_record != nullptr) callers_record->set(refusal);
+  const auto& erases = Access::erases(transaction);
+  if (erases.size() == 1) Access::state(erases.front().delivery)->back_pressure.set(refusal);
+  return made;
 }
 
 bool is_back_pressure(const TransactRequest& request) {
@@ -229,8 +236,9 @@ Result<Sents> result_of(const TransactRequest& request, const BuiltTransaction& 
   }
   if (request.error.code != errc::ok) return transaction_error(request, made);
   PEERQ_ASSERT(request.reply.items.size() == next + sends);
-  for (const Delivery& delivery : made.deliveries)
-    Access::state(delivery)->note_settled(detail::MessageFate::removed);
+  for (const Delivery& delivery : made.deliveries) {
+    if (!made.may_be_repeat) Access::state(delivery)->note_settled(detail::MessageFate::removed);
+  }
   Sents out(sends);
   for (std::size_t i = 0; i < request.parts.size(); ++i) {
     const auto& part = request.parts[i];
@@ -299,15 +307,6 @@ Result<Sents> transact_without_wait(QueueService& service, const Transaction& tr
 }
 
 }  // namespace
-
-void detail::record_unbuilt(const Transaction& transaction, const Error& error,
-                            BackPressureRecord* callers_record) {
-  if (!exceeds_size_limit(error)) return;
-  const RefusedTransaction refusal{error, RefusedTransaction::Cause::too_large};
-  if (callers_record != nullptr) callers_record->set(refusal);
-  const auto& erases = Access::erases(transaction);
-  if (erases.size() == 1) Access::state(erases.front().delivery)->back_pressure.set(refusal);
-}
 
 detail::BackPressureScope::BackPressureScope(SharedBackPressure record) noexcept
     : record_(std::move(record)), outer_(std::exchange(innermost_back_pressure_scope, this)) {}

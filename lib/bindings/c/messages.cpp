@@ -403,12 +403,14 @@ struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
     return part;
   }
 
-  /// A body that no queue accepts is refused before the commit, and fails a job as the commit would (S94).
+  /// A body that no queue accepts is refused before the commit.
   std::string read_body(const void* body, std::size_t size) const {
+    back_pressure->set({});
     try {
       return std::string(bytes_argument(body, size, "body"));
     } catch (const BadResult& refused) {
-      detail::record_unbuilt(steps, refused.error(), back_pressure.get());
+      if (refused.error() == errc::message_too_large)
+        back_pressure->set({refused.error(), detail::RefusedTransaction::Cause::too_large});
       throw;
     }
   }

@@ -122,8 +122,7 @@ class RefusedTransactions(JobsCase):
         self.assertEqual((found.receive_count, found.last_error), (1, "KeyError"))
 
     def test_a_transaction_that_is_too_large_parks_its_job(self) -> None:
-        for outputs, reason in [([b"x"] * 2, "can never fit"), ([b"x"] * 1_000, "batch_too_large"),
-                                ([bytes(17 << 20)], "message_too_large")]:
+        for outputs, reason in [([b"x"] * 2, "can never fit"), ([b"x"] * 1_000, "batch_too_large")]:
             with self.assertRaises(KeyError), self.jobs.receive() as message:
                 self.try_commit([message], *outputs)
                 raise KeyError
@@ -131,6 +130,26 @@ class RefusedTransactions(JobsCase):
             self.assertEqual(found.status, "parked")
             self.assertIn(reason, found.last_error)
             self.jobs.send("job")
+
+    def test_a_body_that_no_queue_accepts_parks_only_a_job_that_has_not_recovered(self) -> None:
+        def handle(job: peerq.Message) -> None:
+            with state.receive() as held, self.service.transaction() as transaction:
+                transaction.ack(held)
+                with contextlib.suppress(peerq.MessageTooLarge):
+                    transaction.send(state, bytes(17 << 20))
+                if job.text == "recovers":
+                    transaction.send(state, "small")
+                raise KeyError
+
+        state = self.service.queue("state")
+        state.send_batch(["0", "1"])
+        recovers = self.jobs.send("recovers").id
+        with self.assertLogs("peerq.worker"):
+            self.jobs.work(handle, idle_timeout=0)
+        self.assertIn("message_too_large", self.jobs.get(self.job).last_error)
+        self.assertEqual(self.jobs.get(self.job).status, "parked")
+        self.assertEqual(self.jobs.get(recovers).last_error, "KeyError")
+        self.assertEqual(state.statistics().parked, 0)
 
     def test_of_several_acked_messages_only_the_job_of_the_handler_is_parked(self) -> None:
         state = self.service.queue("state")

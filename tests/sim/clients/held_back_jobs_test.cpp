@@ -222,6 +222,21 @@ TEST_CASE("a consumer makes no call for a message that its handler has settled (
   CHECK(commits() == settled_at);
 }
 
+TEST_CASE("a consumer deletes a job whose handler only got the result of an earlier request (S18, S94)") {
+  const bool transacts = GENERATE(false, true);
+  HeldBackStage rig;
+  const Queue queue = rig.create("q");
+  for (int copy = 0; copy < 2; ++copy) queue.send("order 7").value();
+  const Session session = rig.node(0).open_session().value();
+  const Consumer consumer(queue, [&](const Delivery& job) {
+    if (transacts) rig.node(0).transact(Transaction().erase(job), {.request = session.request(7)}).value();
+    if (!transacts) queue.in(session.request(7)).erase(job.receipt()).value();
+    return done;
+  });
+  rig.run_for(500ms);
+  CHECK(queue.statistics().value().deleted == 2);
+}
+
 TEST_CASE("the rest of a FIFO group runs only if the handler's own settlements leave it leased (S44)") {
   const std::string form = GENERATE("transact", "erase", "reject", "nack", "nack and erase");
   CAPTURE(form);

@@ -113,11 +113,15 @@ class Transaction:
     def _add(self, function: Callable[..., int], target: Handle, body: Body,
              options: Mapping[str, object]) -> None:
         data = to_bytes(body, "the body")
+        # It is too early to tell which messages it will ack, so only a handler's own job can be the cause.
+        job = handled_message.get()()
         try:
             invoke(function, self._handle, target, data, len(data), make_options(options))
         except Error as error:
-            _note_refusal(self._handle, self._acked, _jobs_of(self._acked), error)
+            _note_refusal(self._handle, [], [job] if job else [], error)
             raise
+        if job and job._refusal.get("cause") == "too_large":
+            job._refusal = {}
         self._is_empty = False
 
     def _commit(self, *, timeout: Duration | None = None,
