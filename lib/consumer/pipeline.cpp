@@ -98,7 +98,7 @@ void ConsumerPipeline::advance(Lock& lock) {
 }
 
 void ConsumerPipeline::post_handler_task() {
-  if (!with_.options.executor) return with_.threads->post([self = shared()] { self->run_next(); });
+  if (!with_.options.executor) return with_.threads->post([this, self = shared_from_this()] { run_next(); });
   run_on_callback_lane(node(), [self = shared()] { self->contain([&self] { self->call_executor(); }); });
 }
 

@@ -40,9 +40,10 @@ ReceiveWindow::ReceiveWindow(const Queue& queue, std::optional<std::uint32_t> pr
       known_{.max_receives = queue_->max_receives != nullptr ? queue_->max_receives->value.load() : 0},
       is_suspended_(!prefetch || is_last_attempt(/*receive_count=*/1)) {}
 
-bool ReceiveWindow::suits_queue() const noexcept {
-  return keeps_no_order_ && known_.as_of && has_long_leases_ && !known_.has_rate &&
-         !known_.limits_in_flight && !is_last_attempt(spare_attempts_min - 1);
+void ReceiveWindow::review_queue() noexcept {
+  suits_queue_ = keeps_no_order_ && known_.as_of && has_long_leases_ && !known_.has_rate &&
+                 !known_.limits_in_flight && !is_last_attempt(spare_attempts_min - 1);
+  may_grow_ = suits_queue_ && !takes_turns();
 }
 
 void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk,
@@ -52,7 +53,7 @@ void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> ar
   if (arrived.empty()) {
     last_group_.reset();
     turns_left_ = 0;
-    return;
+    return review_queue();
   }
   std::size_t bytes = 0;
   is_suspended_ = holds_risk;
@@ -63,6 +64,7 @@ void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> ar
   }
   message_bytes_ = std::max<std::size_t>(bytes / arrived.size(), 1);
   has_long_leases_ = has_long_lease(arrived.front());
+  review_queue();
   grown_ = std::min(grown_, bytes_max / message_bytes_);
   if (!is_suspended_) return;
   grown_ = 0;
@@ -96,7 +98,7 @@ bool ReceiveWindow::may_receive_with_delete(const Delivery& deleted, SteadyTime 
 
 bool ReceiveWindow::may_start(const Delivery& delivery, const AheadTerms& terms,
                               SteadyTime now) const noexcept {
-  if (terms.is_in_window && (terms.mark <= closed_mark_ || !may_grow())) return false;
+  if (terms.is_in_window && (terms.mark <= closed_mark_ || !may_grow_)) return false;
   return now < terms.until && !is_overtaken(delivery, terms.mark);
 }
 
@@ -134,13 +136,13 @@ void ReceiveWindow::end_turn(SteadyTime began, SteadyTime now) noexcept {
 std::size_t ReceiveWindow::growth_limit() const noexcept {
   const Duration commit = std::clamp<Duration>(commit_time_, counted_commit_min, hold_max);
   const Duration pace = std::max(pace_.value_or(hold_max), Duration(1));
-  if (pace >= 2 * commit || !may_grow()) return 0;
+  if (pace >= 2 * commit || !may_grow_) return 0;
   const auto jobs = std::min((2 * commit + pace - Duration(1)) / pace, planned_wait_max / pace);
   return std::min({static_cast<std::size_t>(jobs), size_max, bytes_max / message_bytes_});
 }
 
 bool ReceiveWindow::may_delay_delete(const Delivery& delivery) const noexcept {
-  return was_turn_quick_ && size() > 0 && suits_queue() && (!known_.is_bounded || known_.may_hold_room) &&
+  return was_turn_quick_ && size() > 0 && suits_queue_ && (!known_.is_bounded || known_.may_hold_room) &&
          Access::state(delivery)->receive_count == 1;
 }
 
@@ -163,6 +165,7 @@ void ReceiveWindow::set_options(const QueueOptions& options) noexcept {
             .limits_in_flight = options.max_in_flight != 0 || options.max_in_flight_per_group != 0,
             .is_bounded = options.max_messages.has_value() || options.max_bytes.has_value(),
             .may_hold_room = options.overflow == Overflow::block};
+  review_queue();
 }
 
 }  // namespace peerq::detail

@@ -48,7 +48,8 @@ class ReceiveWindow {
   /// How many messages may wait for a handler or be requested for that.
   std::size_t size() const noexcept {
     if (is_suspended_) return 0;
-    return prefetch_ ? *prefetch_ : adapted_size();
+    if (prefetch_) return *prefetch_;
+    return may_grow_ ? grown_ : 0;
   }
   /// How many of those that are already held or requested may stay. It falls only in `note_receive`.
   std::size_t tolerated() const noexcept {
@@ -134,9 +135,7 @@ class ReceiveWindow {
     bool may_hold_room = false;
   };
 
-  bool suits_queue() const noexcept;
-  bool may_grow() const noexcept { return suits_queue() && !takes_turns(); }
-  std::size_t adapted_size() const noexcept { return may_grow() ? grown_ : 0; }
+  void review_queue() noexcept;
   void note_group(const DeliveryState& message) noexcept;
   std::size_t growth_limit() const noexcept;
 
@@ -161,6 +160,10 @@ class ReceiveWindow {
   /// lowest level at which groups have changed. Messages of higher levels show nothing.
   std::size_t turns_left_ = 0;
   std::uint8_t turns_level_ = 0;
+
+  // What follows from the fields above, which every job asks.
+  bool suits_queue_ = false;
+  bool may_grow_ = false;
 
   std::size_t grown_ = 0;
   Overtakes::Mark last_mark_ = 0;
