@@ -456,9 +456,8 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
  * visibility_timeout, and may_wait_longer, which lets an idle client add an hour to the wait to save
  * traffic. Set it if the loop just calls again after an empty wait.
  *
- * The consumers of one service and queue form one worker if they agree in visibility_timeout, prefetch,
- * isolate_last_attempts and process. A job that may be crashing runs alone in its worker (S71), unless
- * isolate_last_attempts is false. If other processes run the jobs, give each a number as the option process.
+ * The consumers of one service and queue form one worker if they agree in visibility_timeout, prefetch and
+ * isolate_last_attempts. Unless that is false, a job that may be crashing runs alone in its worker (S71).
  *
  * A message that was received ahead returns as if it had not been leased (S110) when:
  * - the loop does not ask for it within 50 ms;

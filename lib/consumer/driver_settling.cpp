@@ -58,7 +58,9 @@ void WorkerDriver::finish(Lock lock, const HeldPtr& held, const Decision& decisi
 
 void WorkerDriver::let_go(const HeldPtr& held) {
   const DeliveryState& job = *Access::state(held->delivery);
-  end_job(*held, job.own_settlement == OwnSettlement::nack);
+  // A lease that is left to expire counts like a nack, as when a supervisor's child has died.
+  const OwnSettlement own = job.own_settlement;
+  end_job(*held, own <= OwnSettlement::receipt || own == OwnSettlement::nack);
   held->settled = true;
   held_.erase(*held);
   pass_fate_on(*held, job.settled_as.load().value_or(MessageFate::unknown));

@@ -662,7 +662,6 @@ int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_c
     in.flag("isolate_last_attempts", key.options.isolate_last_attempts);
     if (const auto prefetch = in.number("prefetch", 0, limits::receive_messages_max))
       key.options.prefetch = static_cast<std::uint32_t>(*prefetch);
-    key.process = in.number("process", 0, UINT64_MAX).value_or(0);
     in.finish("a consumer");
     if (!loop.is_worker) {
       if (key.options.prefetch) refuse(errc::invalid_argument, "prefetch needs the option worker");

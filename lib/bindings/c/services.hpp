@@ -2,7 +2,6 @@
 // The handles of an open service and of its queues and topics.
 
 #include <chrono>
-#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -30,8 +29,6 @@ inline constexpr Milliseconds brief_wait{100};
 struct WorkerKey {
   QueueId queue;
   detail::WorkerOptions options;
-  /// The process that runs the jobs, if that is another one.
-  std::uint64_t process = 0;
 
   friend bool operator==(const WorkerKey&, const WorkerKey&) = default;
 };

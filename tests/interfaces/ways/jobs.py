@@ -286,7 +286,8 @@ class Isolation(unittest.TestCase):
         workers.host(["suspect sleep=100"], **options)
         (suspect,) = workers.lease(1, earlier_expiries=expiries - 1)
         workers.jobs.send_batch([f"long{number} wait=long{number}" for number in range(6)])
-        workers.start(2, processes=3)
+        for _ in range(3):  # A supervisor and its children are one worker.
+            workers.start(2)
         # One of the two jobs of each process ends, and the other goes on.
         started = workers.await_starts("long", 6)
         lasting = {start.pid: start.name for start in started}
@@ -340,6 +341,13 @@ class Isolation(unittest.TestCase):
             return counts.deleted + counts.parked == 4
 
         wait_until(are_settled, "all jobs to be deleted or parked")
+        self.assertEqual(list(workers.parked()), ["fatal"])
+
+    @for_kinds("supervisor")
+    def test_the_crashes_of_one_child_do_not_drain_another(self, workers: Workers) -> None:
+        workers.host(["long wait=gate", "fatal crash"], max_receives=3, retry_base="10ms")
+        workers.start(1, processes=2)
+        workers.await_settled(1)
         self.assertEqual(list(workers.parked()), ["fatal"])
 
     @for_every_kind

@@ -52,15 +52,16 @@ struct Loops : NodeRig {
 
 TEST_CASE("S42 a loop that does not wait for its delete gets the next job of the group that it holds") {
   Loops rig({.type = QueueType::fifo}, 4);
+  REQUIRE(rig.jobs.send("first", {.group_id = "other"}));
   for (const char* body : {"1", "2", "3"}) REQUIRE(rig.jobs.send(body, {.group_id = "group"}));
   const LoopPtr loop = Loops::open();
-  for (const std::string body : {"1", "2", "3"}) {
-    const Delivery job = rig.next(loop);
-    CHECK(job.body() == body);
-    if (body == "1") REQUIRE(job.erase());
-    if (body == "1") continue;
-    rig.run_for(10ms);
+  Delivery job = rig.next(loop);
+  rig.run_for(10ms);
+  REQUIRE(rig.leased() == 4);
+  for (const char* body : {"1", "2", "3"}) {
     rig.worker->erase(loop, job, [](const Error& error) { CHECK(error == errc::ok); });
+    job = rig.next(loop);
+    CHECK(job.body() == body);
   }
 }
 
@@ -92,12 +93,13 @@ TEST_CASE("S93 a flush waits for the receive of a call that was stopped, and spa
   Loops rig({}, 0);
   REQUIRE(rig.jobs.send("job"));
   std::stop_source stop;
-  const Answer answer = rig.ask(Loops::open(20s), stop.get_token());
-  rig.run_for(500us);
-  if (is_stopped) stop.request_stop();
-  CHECK(rig.worker->flush() == is_stopped);
   bool is_flushed = false;
-  rig.worker->after_flush([&is_flushed] { is_flushed = true; });
+  rig.scheduler().after(500us, [&] {  // during the sync of the lease
+    if (is_stopped) stop.request_stop();
+    CHECK(rig.worker->flush() == is_stopped);
+    rig.worker->after_flush([&is_flushed] { is_flushed = true; });
+  });
+  const Answer answer = rig.ask(Loops::open(20s), stop.get_token());
   REQUIRE(rig.run_until([&] { return is_flushed && answer->has_value(); }));
   CHECK(rig.leased() == (is_stopped ? 0 : 1));
   CHECK(rig.jobs.statistics().value().received == 1);

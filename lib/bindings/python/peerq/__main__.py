@@ -81,9 +81,9 @@ def _parse_arguments() -> tuple[argparse.Namespace, Settings]:
     add("--processes", metavar="N", type=_count, default=1, help="processes that run jobs (default: 1)")
     add("--concurrency", metavar="N", type=_count, default=1, help="jobs in each process (default: 1)")
     add("--prefetch", metavar="N", type=int,
-        help="messages to receive ahead for each process (default: as many as suit the jobs)")
+        help="messages to receive ahead of all processes (default: as many as suit the jobs)")
     add("--isolate-last-attempts", action=argparse.BooleanOptionalAction, default=True,
-        help="run a job alone in its process if it may be crashing that")
+        help="run a job alone if it may be crashing the worker")
     add("--timeout", metavar="TIME", type=_duration, help="a longer job is ended and fails (default: none)")
     add("--grace", metavar="TIME", type=_duration, default=DEFAULT_GRACE_SECONDS,
         help="how long jobs may continue after a signal (default: %(default)gs)")

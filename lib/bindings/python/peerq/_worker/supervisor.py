@@ -147,7 +147,7 @@ class ChildWorker(ThreadWorker):
     """Passes its jobs to one child, and stops when that child ends."""
 
     def __init__(self, queue: Queue, settings: Settings, child: Child, suspects: Suspects) -> None:
-        super().__init__(queue, settings, child.pid)
+        super().__init__(queue, settings)
         self._child = child
         self._suspects = suspects
         self._running_suspect = threading.Lock()

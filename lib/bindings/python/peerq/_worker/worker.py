@@ -94,12 +94,11 @@ def log_if_given_up(queue: QueueManagement, job: Job) -> None:
 class Worker(abc.ABC):
     """Keeps track of slots and jobs. Any thread and any signal handler may call the public methods."""
 
-    def __init__(self, queue: QueueManagement, settings: Settings, process: int | None = None) -> None:
-        """`process` runs the jobs, if that is not this one."""
+    def __init__(self, queue: QueueManagement, settings: Settings) -> None:
         self._queue = queue
         self._settings = settings
         self._consumer = Consumer(queue, settings.idle_timeout, is_worker=True, prefetch=settings.prefetch,
-                                  isolate_last_attempts=settings.isolate_last_attempts, process=process)
+                                  isolate_last_attempts=settings.isolate_last_attempts)
         self._job_numbers = itertools.count()
         # Guards changes of `_slots`.
         self._lock = threading.Lock()
@@ -290,8 +289,8 @@ class Worker(abc.ABC):
 class ThreadWorker(Worker):
     """A worker whose slots are threads."""
 
-    def __init__(self, queue: QueueManagement, settings: Settings, process: int | None = None) -> None:
-        super().__init__(queue, settings, process)
+    def __init__(self, queue: QueueManagement, settings: Settings) -> None:
+        super().__init__(queue, settings)
         self._wakeups: SimpleQueue[None] = SimpleQueue()
         # Ends the pause of free slots, so that `work` returns as soon as the last job is done.
         self._slot_ended = threading.Condition()
