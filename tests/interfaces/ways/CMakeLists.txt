@@ -75,6 +75,7 @@ target_link_libraries(peerq_job_runner_cpp PRIVATE peerq::peerq)
 
 add_executable(peerq_job_runner_c job_runner.c)
 set_target_properties(peerq_job_runner_c PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
+target_compile_definitions(peerq_job_runner_c PRIVATE _POSIX_C_SOURCE=200809L)
 target_compile_options(peerq_job_runner_c PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
 target_link_libraries(peerq_job_runner_c PRIVATE peerq::c Threads::Threads)
 

@@ -1,6 +1,5 @@
 /* The C worker of jobs.py, which describes its arguments and the steps of a job. Each thread has a loop. */
 
-#define _POSIX_C_SOURCE 200809L
 #include <limits.h>
 #include <peerq.h>
 #include <poll.h>
