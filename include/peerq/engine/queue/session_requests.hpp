@@ -142,7 +142,7 @@ class SessionRequests {
     const bool is_publish = item.matched_queues() != 0;
     if (item.code != errc::ok || item.deduplicated || is_publish != config.topic.is_topic) return false;
     if (!is_publish) return item.id.incarnation == config.id;
-    return std::ranges::contains(config.topic.subscribers, item.id.incarnation, &Subscriber::queue);
+    return std::ranges::count(config.topic.subscribers, item.id.incarnation, &Subscriber::queue) != 0;
   }
 
   [[gnu::noinline]] Admission admit_in_session(const Command& command, Reply& reply) {
