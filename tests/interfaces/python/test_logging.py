@@ -105,10 +105,12 @@ class Threads(Shared, Case):
         output = self.output_of("""
             import concurrent.futures, logging.handlers
             from peerq._log import forward_unread_lines
-            PAUSE = 0.1  # between the receive and the start of such a job
             handler = logging.handlers.BufferingHandler(100)
             logging.getLogger().addHandler(handler)
             jobs = peerq.open("data").queue("jobs", retry_base=0.01, retry_cap=0.01)
+            jobs.send("running")
+            other_loop = jobs.consume()
+            running = next(other_loop)
             job = jobs.send("job").id
             for _ in range(3):
                 jobs.receive(wait=PATIENCE)._settle("fail", cause="crashed", quiet=True).wait()
@@ -118,21 +120,16 @@ class Threads(Shared, Case):
                     time.sleep(0.01)
                 forward_unread_lines()
 
-            def stops_in_time():
-                wait_until_ready()
-                handler.flush()
-                consumer, began = jobs.consume(), time.monotonic()
-                with concurrent.futures.ThreadPoolExecutor() as pool:
-                    receive = pool.submit(next, consumer, None)
-                    while jobs.get(job).status == "ready":
-                        pass
-                    consumer.stop()
-                if message := receive.result():
-                    message._settle("fail", cause="unstarted").wait()
-                return time.monotonic() - began < PAUSE
-
-            while not stops_in_time():
-                pass
+            wait_until_ready()
+            handler.flush()
+            consumer = jobs.consume()
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                receive = pool.submit(next, consumer, None)
+                while jobs.get(job).attempt == 3:  # The job is received, but may not start beside the other.
+                    time.sleep(0.01)
+                consumer.stop()
+            assert receive.result() is None
+            running.ack()
             wait_until_ready()
             print(len(handler.buffer))
             with next(jobs.consume()) as message:

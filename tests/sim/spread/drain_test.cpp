@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "peerq/consumer.hpp"
 #include "sim/node_rig.hpp"
 #include "sim/spread/outage_cluster.hpp"
 #include "sim/spread/spreading_cluster.hpp"
