@@ -116,6 +116,13 @@ std::vector<HeldPtr> DispatchOrder::drop_ahead() {
   return out;
 }
 
+HeldPtr DispatchOrder::promote_lone() {
+  const auto lone = std::ranges::find_if(ready_, &Held::runs_alone);
+  if (lone == ready_.end()) return nullptr;
+  std::rotate(ready_.begin(), lone, std::next(lone));
+  return ready_.front();
+}
+
 DispatchOrder::Groups::iterator DispatchOrder::group_of(const Held& held) {
   if (held.group_lease() == nullptr) return groups_.end();
   return groups_.find(std::string(held.delivery.group_id()));

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <deque>
-#include <iterator>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -122,14 +121,14 @@ class DispatchOrder {
   bool drop_if_waiting(const HeldPtr& held, std::size_t keep);
   /// Removes every message that has not begun, except the first `keep` ready ones; those of a lease in order.
   std::vector<HeldPtr> drop_waiting(std::size_t keep);
-  /// Moves the first ready message that matches to the front and returns it, or null.
+  /// The first ready message that matches, or null.
   template <class Matches>
-  HeldPtr promote(Matches matches) {
+  HeldPtr find(Matches matches) const {
     const auto found = std::ranges::find_if(ready_, matches);
-    if (found == ready_.end()) return nullptr;
-    std::rotate(ready_.begin(), found, std::next(found));
-    return ready_.front();
+    return found == ready_.end() ? nullptr : *found;
   }
+  /// Moves the first ready message that must run alone to the front and returns it, or null.
+  HeldPtr promote_lone();
   /// The number of FIFO groups with at least one held message.
   std::size_t groups() const noexcept { return groups_.size(); }
 

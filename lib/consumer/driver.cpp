@@ -159,8 +159,10 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
     });
   }
   // No message may outlast an earlier one when the window closes.
+  const bool follows_window = order_.first_ahead() != nullptr ||
+                              (progress_.releasing > 0 && intake_.window().has_closed_since(plan.mark));
   const std::size_t free_slots =
-      order_.first_ahead() != nullptr ? 0 : intake_.slots() - std::min(intake_.slots(), occupancy());
+      follows_window ? 0 : intake_.slots() - std::min(intake_.slots(), occupancy());
   SteadyTime check_leases_at = SteadyTime::never();
   const Held* last_ahead = nullptr;
   for (std::size_t i = 0; i < arrived.size(); ++i) {
@@ -206,7 +208,7 @@ void WorkerDriver::drop_surplus() {
     const auto has_begun = [](const HeldPtr& held) { return held->begun; };
     const auto begun = static_cast<std::size_t>(std::ranges::count_if(held_, has_begun)) - progress_.leaving;
     kept = intake_.slots() - std::min(intake_.slots(), begun);
-  } else if (const HeldPtr lone = order_.promote(&Held::runs_alone)) {
+  } else if (const HeldPtr lone = order_.promote_lone()) {
     kept = intake_.isolation().may_keep(lone->delivery, held_) ? 1 : 0;
   }
   release(order_.drop_waiting(kept));
@@ -226,7 +228,7 @@ void WorkerDriver::close_window() {
 
 void WorkerDriver::flush_window(bool keeps_lone) {
   flush_deletes();
-  const bool has_lone = keeps_lone && progress_.running > 0 && order_.promote(&Held::runs_alone) != nullptr;
+  const bool has_lone = keeps_lone && progress_.running > 0 && order_.promote_lone() != nullptr;
   const HeldList waiting = order_.drop_waiting(has_lone ? 1 : 0);
   if (!waiting.empty()) intake_.window().close();
   release(waiting);

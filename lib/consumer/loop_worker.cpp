@@ -158,19 +158,20 @@ void LoopWorker::serve(Taker& taker) {
   } else if (progress().is_stopping) {
     taker.result = progress().status;
   }
-  // The message of its own receive has no limit on its wait, and no flush is about it.
-  bool has_own = std::exchange(taker.has_received, false) &&
-                 order().promote([](const HeldPtr& held) { return !held->ahead; }) != nullptr;
-  while (!taker.result && (has_own || !flush_deadline_) && startable() > 0) {
+  // No flush is about the message of its own receive, which has no limit on its wait.
+  const auto has_no_terms = [](const HeldPtr& held) { return !held->ahead; };
+  const HeldPtr own = std::exchange(taker.has_received, false) ? order().find(has_no_terms) : nullptr;
+  while (!taker.result && (!flush_deadline_ || (own != nullptr && !own->settled)) && startable() > 0) {
     // A loop may have paused for longer than the leases of a fixed window could be extended.
     const Held& first = order().next();
-    if (!has_own && !first.ahead && now() >= Access::state(first.delivery)->loss_time()) {
+    if (&first != own.get() && !first.ahead && now() >= Access::state(first.delivery)->loss_time()) {
       begin_flush(/*keeps_lone=*/false);
       break;
     }
     const HeldPtr job = take();
-    has_own = false;
     if (job == nullptr) continue;
+    if (own != nullptr)
+      own->ahead = job->ahead;  // If an earlier message came first, this one waits in its place.
     taker.result = LoopJob{job, taker.worker};
     // Its group's next lease does not wait for it, because nothing tells when the program has settled it.
     order().finish_if_last(*job);

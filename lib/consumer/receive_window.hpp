@@ -89,6 +89,8 @@ class ReceiveWindow {
   /// The caller returns the waiting messages unseen. Those of the receives in flight may not start either,
   /// because they come later in the queue.
   void close() noexcept;
+  /// Whether it has closed since it began a receive with this mark.
+  bool has_closed_since(Overtakes::Mark mark) const noexcept { return mark != 0 && mark <= closed_mark_; }
   /// A job's *turn* begins when a handler could take it, so it includes the delay of an executor.
   SteadyTime begin_turn(SteadyTime arrived_at) const noexcept { return std::max(arrived_at, last_turn_end_); }
   void end_turn(SteadyTime began, SteadyTime now) noexcept;
