@@ -552,7 +552,8 @@ struct ModelCommands : ModelShard {
       auto* m = named(queue, id);
       reply.items.push_back({.code = m == nullptr ? errc::message_not_found : errc::ok, .id = id});
       if (m == nullptr || m->attempt == 0 || m->due <= now.wall) continue;
-      if (m->state != MessageState::delayed && !m->holds) continue;
+      // A late reject that parks the group ends the hold of a delay, but not the delay itself.
+      if (m->state != MessageState::delayed && m->state != MessageState::ready) continue;
       m->due = now.wall;
       m->due_least = {};
       m->holds = false;
