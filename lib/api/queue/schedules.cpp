@@ -8,6 +8,7 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/queue/outgoing.hpp"
+#include "call/content_ids.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/validate.hpp"
@@ -81,13 +82,18 @@ Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& o
   node::Outgoing message;
   detail::reserve(message, 1);
   detail::add_message(*handle_, options.body, options.message, message);
+  // The engine sends the runs, and computes no digest, so the schedule stores the id of its content (S96).
+  engine::SendItem& item = message.items.front();
+  const bool needs_id = handle_->deduplication_mode != DeduplicationMode::window &&
+                        item.deduplication_id.empty() && item.unique_key.empty();
+  if (needs_id && !message.digests.empty()) item.deduplication_id = message.digests.front();
   const engine::PutSchedule put{.queue = handle_->id,
                                 .name = name,
                                 .specification = specification,
                                 .zone = zone,
                                 .missed = options.missed,
                                 .anchor = {},
-                                .item = message.items.front(),
+                                .item = item,
                                 .runs_ms = {}};
   return detail::without_reply(detail::execute(*handle_, put));
 }
@@ -118,7 +124,10 @@ Result<std::optional<ScheduleOptions>> Queue::get_schedule(std::string_view name
                       std::move(options)};
   out.message.priority = info.row.priority;
   out.message.group_id = info.row.group;
-  out.message.deduplication_id = info.deduplication_id;
+  const engine::SendItem item{.payload = {}, .group_id = as_bytes(info.row.group)};
+  const auto content_id =
+      node::content_digest(handle_->node->core().digest(), item, port::subject_in(*view), view->body);
+  if (as_text(content_id) != info.deduplication_id) out.message.deduplication_id = info.deduplication_id;
   if (info.row.time_to_live_ms > 0) out.message.time_to_live = Milliseconds(info.row.time_to_live_ms);
   return std::optional(std::move(out));
 }

@@ -132,6 +132,21 @@ TEST_CASE("unique: a replacement in a blocking queue needs no room, and overtake
   CHECK(drain(queue) == Texts{"last"});
 }
 
+TEST_CASE("unique: a schedule's run holds the id of its content, as a send does (S96)", "[ways]") {
+  Opened opened;
+  const Queue queue = opened.node
+                          .declare_queue("jobs", {.content_based_deduplication = true,
+                                                  .deduplication_mode = DeduplicationMode::keep_first})
+                          .value();
+  REQUIRE(queue.send("report", {.group_id = "ann"}));
+  REQUIRE(
+      queue.put_schedule("daily", {.specification = "1s", .body = "report", .message = {.group_id = "ann"}}));
+  const auto runs = [&queue] { return queue.schedules().value().at(0); };
+  REQUIRE(eventually([&] { return runs().sent + runs().missed_runs > 0; }));
+  CHECK(queue.statistics().value().ready == 1);
+  CHECK(queue.get_schedule("daily").value().value_or(ScheduleOptions()).message.deduplication_id.empty());
+}
+
 TEST_CASE("unique: a spread queue has one holder for sends and schedules, also after a failover (S96, S98)") {
   SimRig rig({.full_stack = true, .spread = true});
   const DeduplicationMode mode = GENERATE(keep_first, keep_last);
