@@ -63,7 +63,9 @@ std::optional<WorkerDriver::Requests> WorkerDriver::plan() {
       flush_deletes();
     }
   }
-  if (!unsent_.empty() && intake_.window().are_deletes_due(unsent_.size(), order_.ready())) flush_deletes();
+  // Deletes that were sent behind a refill would take a commit of their own, and delay the next refill.
+  const std::size_t coming = order_.ready() + (intake_.is_refilling() ? 1 : 0);
+  if (!unsent_.empty() && intake_.window().are_deletes_due(unsent_.size(), coming)) flush_deletes();
   if (!due_) return std::nullopt;
   return std::exchange(due_, std::nullopt);
 }

@@ -27,7 +27,7 @@ void WorkerDriver::end_job(Held& held, bool has_failed) noexcept {
 
 bool WorkerDriver::may_delay_delete(Held& held) {
   end_turn(held);
-  const bool has_company = order_.ready() > 0 || !unsent_.empty();
+  const bool has_company = order_.ready() > 0 || !unsent_.empty() || intake_.is_refilling();
   return has_company && !progress_.is_stopping && !held.lost &&
          intake_.window().may_delay_delete(held.delivery);
 }

@@ -42,6 +42,7 @@ std::optional<PlannedReceive> WorkerIntake::begin_receive(ReceiveFor purpose, st
   }
   ++receives_;
   requested_ += count;
+  if (purpose == ReceiveFor::loops) is_refilling_ = true;
   const bool may_get_ahead = fills_window || purpose == ReceiveFor::prompt_loop;
   PlannedReceive plan{.purpose = purpose,
                       .options = {.max_messages = static_cast<std::uint32_t>(count),
@@ -60,6 +61,7 @@ void WorkerIntake::end_receive(const PlannedReceive& plan, std::span<const Deliv
                                const HeldSet& held, SteadyTime now) {
   PEERQ_ASSERT(receives_ > 0 && requested_ >= plan.options.max_messages);
   --receives_;
+  if (plan.purpose == ReceiveFor::loops) is_refilling_ = false;
   requested_ -= plan.options.max_messages;
   PEERQ_ASSERT((receives_ == 0) == (requested_ == 0));
   const auto is_at_risk = [this](const Delivery& one) { return window_.is_at_risk(one); };

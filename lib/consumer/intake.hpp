@@ -76,6 +76,8 @@ class WorkerIntake {
   std::optional<AheadTerms> terms_of(const PlannedReceive& plan, std::size_t position,
                                      const Delivery& delivery, bool has_slot, SteadyTime now) const noexcept;
   std::size_t receives() const noexcept { return receives_; }
+  /// A receive for `ReceiveFor::loops` is in flight. There is at most one, and it ends with the next commit.
+  bool is_refilling() const noexcept { return is_refilling_; }
   /// Stopping the returned source cancels the receives now in flight, and no later ones.
   std::stop_source take_cancellation() { return std::exchange(cancellation_, std::stop_source()); }
 
@@ -106,6 +108,7 @@ class WorkerIntake {
   /// The sum of their `max_messages`, so it is 0 exactly if `receives_` is. It does not depend on how many
   /// messages a server returns, and may exceed `wanted` after that has fallen.
   std::size_t requested_ = 0;
+  bool is_refilling_ = false;
   std::stop_source cancellation_;
   ReceiveWindow window_;
   Isolation isolation_;

@@ -192,14 +192,11 @@ bool LoopWorker::is_working(const Held& job) const {
 /// A receive must not overtake a release, whose messages come first in the queue. Nor may a refill overtake
 /// the receive of one loop, which would then idle while the messages wait here.
 std::optional<PlannedReceive> LoopWorker::choose_receive() {
-  if (flush_deadline_ || is_refilling_ || progress().releasing > 0) return std::nullopt;
+  if (flush_deadline_ || intake().is_refilling() || progress().releasing > 0) return std::nullopt;
   const ReceiveWindow& window = intake().window();
   if (!is_flushed_ && window.size() > 0 && window.was_full() && !intake().isolation().is_on() &&
-      std::ranges::none_of(takers_, &Taker::is_receiving)) {
-    auto refill = begin_receive(ReceiveFor::loops);
-    is_refilling_ = refill.has_value();
-    return refill;
-  }
+      std::ranges::none_of(takers_, &Taker::is_receiving))
+    return begin_receive(ReceiveFor::loops);
   // The next message of a group is about to become ready.
   if (order().ready() > 0 || (order().groups() > 0 && progress().leaving > 0)) return std::nullopt;
   const auto lacking = std::ranges::find_if(takers_, [](const TakerPtr& taker) {
@@ -227,7 +224,6 @@ std::optional<PlannedReceive> LoopWorker::choose_receive() {
 /// The error of a receive ahead is dropped. If it lasts, the receive of a loop reports it.
 void LoopWorker::note_receive(Lock& /*lock*/, const PlannedReceive& plan,
                               const Result<std::vector<Delivery>>& result, bool /*is_message_corrupt*/) {
-  if (plan.purpose == ReceiveFor::loops) is_refilling_ = false;
   if (plan.purpose == ReceiveFor::prompt_loop) static_cast<JobLoop*>(plan.asker.get())->is_receiving = false;
   if (plan.purpose != ReceiveFor::one_loop) return;
   Taker& taker = *static_cast<Taker*>(plan.asker.get());

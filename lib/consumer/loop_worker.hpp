@@ -117,7 +117,6 @@ class LoopWorker final : public WorkerDriver {
   std::vector<TakerPtr> takers_;
   /// Loops whose deletes may be joined by a receive.
   std::vector<LoopPtr> erasing_;
-  bool is_refilling_ = false;
   /// No loop has asked for a job since the last flush, so the window is not refilled.
   bool is_flushed_ = false;
   SteadyTime flushed_at_;
