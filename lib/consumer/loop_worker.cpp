@@ -197,12 +197,14 @@ std::optional<PlannedReceive> LoopWorker::choose_receive() {
   if (!is_flushed_ && window.size() > 0 && window.was_full() && !intake().isolation().is_on() &&
       std::ranges::none_of(takers_, &Taker::is_receiving))
     return begin_receive(ReceiveFor::loops);
-  // The next message of a group is about to become ready.
-  if (order().ready() > 0 || (order().groups() > 0 && progress().leaving > 0)) return std::nullopt;
-  const auto lacking = std::ranges::find_if(takers_, [](const TakerPtr& taker) {
-    return !taker->result && !taker->is_receiving && !taker->loop->is_receiving;
+  // The next message of a group becomes ready when the previous one has left.
+  const bool has_messages = order().ready() > 0 || (order().groups() > 0 && progress().leaving > 0);
+  const auto lacking = std::ranges::find_if(takers_, [has_messages](const TakerPtr& taker) {
+    return !has_messages && !taker->result && !taker->is_receiving && !taker->loop->is_receiving;
   });
-  if (lacking == takers_.end() && (erasing_.empty() || is_flushed_)) return std::nullopt;
+  // Without a window, the messages that wait here came with the deletes of other loops.
+  const bool joins_delete = !erasing_.empty() && !is_flushed_ && (!has_messages || window.size() == 0);
+  if (lacking == takers_.end() && !joins_delete) return std::nullopt;
   auto plan = begin_receive(lacking != takers_.end() ? ReceiveFor::one_loop : ReceiveFor::prompt_loop);
   if (!plan) return plan;
   if (lacking == takers_.end()) {
