@@ -84,9 +84,16 @@ Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& o
   detail::add_message(*handle_, options.body, options.message, message);
   // The engine sends the runs, and computes no digest, so the schedule stores the id of its content (S96).
   engine::SendItem& item = message.items.front();
-  const bool needs_id = handle_->deduplication_mode != DeduplicationMode::window &&
-                        item.deduplication_id.empty() && item.unique_key.empty();
-  if (needs_id && !message.digests.empty()) item.deduplication_id = message.digests.front();
+  port::Digest::Value content_id{};
+  if (handle_->deduplication_mode != DeduplicationMode::window && item.deduplication_id.empty() &&
+      item.unique_key.empty()) {
+    const auto current = this->options();  // A client's handle does not keep track of the option.
+    if (!current) return current.error();
+    const auto& core = handle_->node->core();
+    const auto view = core.codec().read_message(message.payloads.front()).value();
+    content_id = node::content_digest(core.digest(), item, port::subject_in(view), view.body);
+    if (current->content_based_deduplication) item.deduplication_id = content_id;
+  }
   const engine::PutSchedule put{.queue = handle_->id,
                                 .name = name,
                                 .specification = specification,
