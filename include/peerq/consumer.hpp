@@ -16,12 +16,22 @@
 #include "peerq/detail/handler.ipp"
 #include "peerq/handler.hpp"
 #include "peerq/queue.hpp"
+#include "peerq/transaction.hpp"
 
 namespace peerq {
 
 namespace detail {
 class ConsumerState;
 }  // namespace detail
+
+/// Processed: delete the message and commit `sends`, together or not at all (S127). The handler does not wait
+/// for that, so quick jobs share a commit.
+///
+/// While a `block` queue has no room for them, the consumer keeps the job's lease and starts no other job.
+/// Sends that can never fit reject the message, and any other refusal counts as a failure of the job.
+inline Outcome done_and(Transaction sends) {
+  return {.sends = std::make_shared<const Transaction>(std::move(sends))};
+}
 
 /// What runs the tasks of `ConsumerOptions::executor`.
 enum class ExecutorKind : std::uint8_t {
@@ -68,10 +78,15 @@ struct ConsumerOptions {
   ///
   /// It also runs a job alone after three of its leases in a row have expired (S71).
   bool isolate_last_attempts = true;
+  /// Only for `consume_batches`: the most jobs that a handler gets at once, 1 to 1,000. The default is 100.
+  std::optional<std::uint32_t> batch_size = {};
+  /// Only for `consume_batches`: how long a free handler that has fewer jobs waits for more, up to 1 h. By
+  /// default it does not wait.
+  std::optional<Milliseconds> batch_wait = {};
 };
 
 struct ConsumerStatistics {
-  /// Handler runs that have ended, including failed ones.
+  /// Jobs that have ended, including failed ones. Those of a failed batch count when they have run singly.
   std::uint64_t handled = 0;
   std::uint64_t failed = 0;
   std::uint64_t leases_lost = 0;
@@ -168,6 +183,20 @@ class PEERQ_API Consumer {
  private:
   std::shared_ptr<detail::ConsumerState> state_;
 };
+
+/// Starts a consumer whose handler takes (std::span<const Delivery>, std::stop_token) or
+/// (std::span<const Delivery>), as for one insert of many rows (S128). A batch from a FIFO queue has one job
+/// of each group.
+///
+/// The handler must return how the batch ended, as described at `Outcome`. That applies to the jobs that it
+/// has not settled itself. If a batch of several jobs fails or is rejected, they use no attempt, and run
+/// again in batches of one. So does every redelivery, and there a failure counts. The token is stopped when
+/// any of the batch's leases is lost.
+template <detail::TakesBatchAndOptionalStopToken<Delivery> F>
+[[nodiscard]] Consumer consume_batches(const Queue& queue, ConsumerOptions options, F handler) {
+  using Runner = detail::Runner<detail::BatchForm<F>, F>;
+  return Consumer(std::make_unique<Runner>(std::move(handler)), queue, std::move(options));
+}
 
 /// Returns a message as a `Consumer` does after its handler has failed: the attempt counts, and the message
 /// waits for a backoff (S94). It is for a program that runs its jobs itself.

@@ -3,6 +3,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -10,6 +11,8 @@
 #include "peerq/request.hpp"  // first, or -Wshadow objects to its `OutcomeKind::done`
 
 namespace peerq {
+
+class Transaction;
 
 /// How the consumer settles the message that a handler was given.
 ///
@@ -42,6 +45,8 @@ struct Outcome {
   std::string reason = {};
   /// For `done`: the result for a caller that waits for the outcome of the request (S77).
   std::string result = {};
+  /// For `done`: see `done_and`.
+  std::shared_ptr<const Transaction> sends = {};
 };
 
 /// Processed: delete the message.

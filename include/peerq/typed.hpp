@@ -90,6 +90,7 @@ concept TakesValueWithToken = TakesValueDeliveryAndToken<F, T> || !TakesValueWit
 /// Calls handlers of decoded values; see `DeliveryForm`.
 template <class T, class Codec, class F>
 struct TypedForm {
+  static constexpr bool takes_batch = false;
   static constexpr bool takes_token = TakesValueWithToken<F, T>;
 
   static std::optional<T> decode(const Delivery& delivery, std::string& thrown) {
@@ -106,6 +107,22 @@ struct TypedForm {
     } else {
       return std::invoke(handler, value, delivery);
     }
+  }
+};
+
+/// One body that cannot be decoded fails the batch, and is rejected when its job runs singly.
+template <class T, class Codec, class F>
+struct TypedBatchForm : BatchForm<F, TypedDelivery<T>> {
+  static std::optional<std::vector<TypedDelivery<T>>> decode(const std::vector<Delivery>& batch,
+                                                             std::string& thrown) {
+    std::vector<TypedDelivery<T>> decoded;
+    decoded.reserve(batch.size());
+    for (const Delivery& delivery : batch) {
+      auto value = decode_body<T, Codec>(delivery.body(), thrown);
+      if (!value) return std::nullopt;
+      decoded.push_back({std::move(*value), delivery});
+    }
+    return decoded;
   }
 };
 
@@ -203,6 +220,13 @@ class TypedQueue {
   template <detail::TakesValueAndOptionalDeliveryAndStopToken<T> F>
   [[nodiscard]] Consumer consume(F handler) const {
     return consume(ConsumerOptions(), std::move(handler));
+  }
+  /// Like `peerq::consume_batches`, for a handler that takes a `std::span<const TypedDelivery<T>>`, and
+  /// optionally a `std::stop_token`.
+  template <detail::TakesBatchAndOptionalStopToken<TypedDelivery<T>> F>
+  [[nodiscard]] Consumer consume_batches(ConsumerOptions options, F handler) const {
+    using Runner = detail::Runner<detail::TypedBatchForm<T, Codec, F>, F>;
+    return Consumer(std::make_unique<Runner>(std::move(handler)), queue_, std::move(options));
   }
 
  private:

@@ -201,7 +201,7 @@ void ConsumerPipeline::run_function(std::shared_ptr<HandlerRunner> runner, const
   try {
     const auto& job = Access::state(held->delivery);
     const BackPressureScope recording(std::shared_ptr<BackPressureRecord>(job, &job->back_pressure));
-    runner->run(held->delivery, held->stop.get_token(),
+    runner->run({&held->delivery, 1}, held->stop.get_token(),
                 [&verdict](Verdict&& given) { verdict = std::move(given); });
   } catch (...) {
     verdict.exception = std::current_exception();
@@ -216,7 +216,7 @@ void ConsumerPipeline::run_coroutine(std::shared_ptr<HandlerRunner> runner, cons
   if (call == nullptr) return finished(held, {.outcome = peerq::release}, runner);
   const UserCode scope(with_.key, UserCode::Kind::other);
   try {
-    runner->run(held->delivery, held->stop.get_token(),
+    runner->run({&held->delivery, 1}, held->stop.get_token(),
                 [call](const Verdict& verdict) { call->finish(verdict); });
   } catch (...) {
     call->finish({.exception = std::current_exception()});

@@ -181,10 +181,11 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
             boost::asio::get_associated_executor(handler, boost::asio::any_io_executor()))),
         handler_(host_->values(),
                  std::make_shared<std::shared_ptr<F>>(std::make_shared<F>(std::move(handler)))) {
-    check_handler_result<T>();
+    check_handler_result<Form, T>();
   }
 
-  void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
+  void run(std::span<const Delivery> jobs, std::stop_token stop, Finish finish) override {
+    Input input = input_of<Form>(jobs);
     const auto strand = host_->make_strand();
     std::shared_ptr<F> handler;
     handler_.use([&handler](const std::shared_ptr<F>& shared) { handler = shared; });
@@ -201,15 +202,18 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
     };
     boost::asio::dispatch(strand, [=, handler = std::move(handler), ended = std::move(ended)]() mutable {
       call->on_stop.emplace(stop, cancel);
-      boost::asio::co_spawn(strand, handle(std::move(handler), delivery, stop),
+      boost::asio::co_spawn(strand, handle(std::move(handler), std::move(input), stop),
                             boost::asio::bind_cancellation_slot(call->signal.slot(), std::move(ended)));
     });
   }
+  bool takes_batch() const noexcept override { return Form::takes_batch; }
   bool takes_token() const noexcept override { return Form::takes_token; }
   bool returns_future() const noexcept override { return holds_future<T>(); }
   std::shared_ptr<CoroutineHost> host() const override { return host_; }
 
  private:
+  using Input = std::remove_cvref_t<HandlerInput<Form>>;
+
   /// Used on the coroutine's strand only.
   struct Call {
     boost::asio::cancellation_signal signal;
@@ -219,9 +223,9 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
 
   /// Its frame keeps alive the handler, and the arguments that the handler takes by reference.
   // NOLINTNEXTLINE(performance-unnecessary-value-param)
-  static boost::asio::awaitable<Verdict> handle(std::shared_ptr<F> handler, Delivery delivery,
+  static boost::asio::awaitable<Verdict> handle(std::shared_ptr<F> handler, Input input,
                                                 std::stop_token stop) {
-    const auto job = std::make_shared<HandlerArguments<Form, Delivery>>(delivery, std::move(stop));
+    const auto job = std::make_shared<HandlerArguments<Form, Input>>(std::move(input), std::move(stop));
     Verdict verdict;
     if (!job->value) {
       verdict.outcome = reject(undecodable_reason(job->thrown));

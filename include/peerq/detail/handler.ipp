@@ -10,12 +10,14 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <string_view>
 #include <system_error>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "peerq/base/errc.hpp"
 #include "peerq/base/unique_function.hpp"
@@ -194,7 +196,17 @@ constexpr bool holds_future() {
 }
 
 template <class Returned>
+constexpr bool yields_nothing() {
+  using R = std::remove_cvref_t<Returned>;
+  if constexpr (FutureValue<R>) return yields_nothing<decltype(std::declval<R&>().get())>();
+  return std::is_void_v<R>;
+}
+
+template <class Form, class Returned>
 constexpr void check_handler_result() {
+  static_assert(!Form::takes_batch || !yields_nothing<Returned>(),
+                "peerq: a handler of batches must say how its batch ended. Return peerq::done, "
+                "peerq::retry(reason), a bool or a peerq::Result");
   static_assert(form_of_result<Returned>() != ResultForm::plain_value,
                 "peerq: this handler's result does not say whether the job succeeded. Return a bool such as "
                 "`code == 0`, peerq::done, peerq::retry(reason), a peerq::Result, or nothing");
@@ -374,8 +386,9 @@ class HandlerRunner {
 
   virtual ~HandlerRunner() = default;
   /// Calls `finish` when the handler has ended, which for a coroutine is after this returns. May throw what
-  /// the handler throws instead.
-  virtual void run(const Delivery& delivery, std::stop_token stop, Finish finish) = 0;
+  /// the handler throws instead. There is one job, unless it `takes_batch`.
+  virtual void run(std::span<const Delivery> jobs, std::stop_token stop, Finish finish) = 0;
+  virtual bool takes_batch() const noexcept = 0;
   /// Whether the handler has a parameter for the token. A coroutine is interruptible without one.
   virtual bool takes_token() const noexcept = 0;
   /// Whether its result, or that of its coroutine, can be a future.
@@ -398,6 +411,7 @@ inline std::string undecodable_reason(const std::string& thrown) {
 /// another.
 template <class F>
 struct DeliveryForm {
+  static constexpr bool takes_batch = false;
   static constexpr bool takes_token = std::is_invocable_v<F&, const Delivery&, std::stop_token>;
 
   static const Delivery* decode(const Delivery& delivery, std::string& /*thrown*/) { return &delivery; }
@@ -411,17 +425,52 @@ struct DeliveryForm {
   }
 };
 
+/// The form of handlers that take a batch of `Job`s.
+template <class F, class Job = Delivery>
+struct BatchForm {
+  static constexpr bool takes_batch = true;
+  static constexpr bool takes_token = std::is_invocable_v<F&, std::span<const Job>, std::stop_token>;
+
+  static const std::vector<Delivery>* decode(const std::vector<Delivery>& batch, std::string& /*thrown*/) {
+    return &batch;
+  }
+
+  static decltype(auto) call(F& handler, const std::vector<Job>& batch, const std::vector<Delivery>&,
+                             std::stop_token& stop) {
+    if constexpr (takes_token) {
+      return std::invoke(handler, std::span<const Job>(batch), std::move(stop));
+    } else {
+      return std::invoke(handler, std::span<const Job>(batch));
+    }
+  }
+};
+
+/// What a form decodes: a reference to the one job, or a copy of the batch.
+template <class Form>
+decltype(auto) input_of(std::span<const Delivery> jobs) {
+  if constexpr (Form::takes_batch) {
+    return std::vector<Delivery>(jobs.begin(), jobs.end());
+  } else {
+    return jobs.front();
+  }
+}
+
+template <class Form>
+using HandlerInput = decltype(input_of<Form>({}));
+
 template <class Form, class F>
 using HandlerResult = decltype(Form::call(
-    std::declval<F&>(), *Form::decode(std::declval<const Delivery&>(), std::declval<std::string&>()),
-    std::declval<const Delivery&>(), std::declval<std::stop_token&>()));
+    std::declval<F&>(), *Form::decode(std::declval<HandlerInput<Form>&>(), std::declval<std::string&>()),
+    std::declval<HandlerInput<Form>&>(), std::declval<std::stop_token&>()));
 
-/// What a handler may refer to until its job has ended. `Message` is `Delivery`, or a reference to it.
-template <class Form, class Message>
+/// What a handler may refer to until its job has ended. `Input` is the form's `HandlerInput`, or a copy of
+/// it.
+template <class Form, class Input>
 struct HandlerArguments {
-  HandlerArguments(const Delivery& given, std::stop_token token) : delivery(given), stop(std::move(token)) {}
+  HandlerArguments(Input given, std::stop_token token)
+      : delivery(std::forward<Input>(given)), stop(std::move(token)) {}
 
-  Message delivery;
+  Input delivery;
   std::stop_token stop;
   std::string thrown;
   const decltype(Form::decode(delivery, thrown)) value = Form::decode(delivery, thrown);
@@ -431,26 +480,27 @@ struct HandlerArguments {
 template <class Form, class F, class R = HandlerResult<Form, F>>
 class Runner final : public HandlerRunner {
  public:
-  explicit Runner(F handler) : handler_(std::move(handler)) { check_handler_result<R>(); }
+  explicit Runner(F handler) : handler_(std::move(handler)) { check_handler_result<Form, R>(); }
 
-  void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
-    Verdict verdict = start(delivery, stop);
+  void run(std::span<const Delivery> jobs, std::stop_token stop, Finish finish) override {
+    Verdict verdict = start(jobs, stop);
     finish(std::move(verdict));
   }
+  bool takes_batch() const noexcept override { return Form::takes_batch; }
   bool takes_token() const noexcept override { return Form::takes_token; }
   bool returns_future() const noexcept override { return holds_future<R>(); }
 
  private:
-  using Arguments = HandlerArguments<Form, const Delivery&>;
+  using Arguments = HandlerArguments<Form, HandlerInput<Form>>;
 
-  Verdict start(const Delivery& delivery, std::stop_token& stop) {
+  Verdict start(std::span<const Delivery> jobs, std::stop_token& stop) {
     if constexpr (holds_future<R>()) {
-      const auto arguments = std::make_shared<Arguments>(delivery, std::move(stop));
+      const auto arguments = std::make_shared<Arguments>(input_of<Form>(jobs), std::move(stop));
       Verdict verdict = handle(*arguments);
       if (verdict.pending != nullptr) verdict.pending->arguments = arguments;
       return verdict;
     } else {
-      Arguments arguments(delivery, std::move(stop));
+      Arguments arguments(input_of<Form>(jobs), std::move(stop));
       return handle(arguments);
     }
   }
@@ -468,6 +518,10 @@ class Runner final : public HandlerRunner {
 template <class F>
 concept TakesDeliveryAndOptionalStopToken =
     std::is_invocable_v<F&, const Delivery&, std::stop_token> || std::is_invocable_v<F&, const Delivery&>;
+
+template <class F, class Job>
+concept TakesBatchAndOptionalStopToken = std::is_invocable_v<F&, std::span<const Job>, std::stop_token> ||
+                                         std::is_invocable_v<F&, std::span<const Job>>;
 
 }  // namespace peerq::detail
 
