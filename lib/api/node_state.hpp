@@ -470,6 +470,9 @@ struct DeliveryState {
   std::uint8_t priority = limits::priority_default;
   /// How many of the message's leases have expired in a row before this one; a single one counts as 0 (S71).
   std::uint8_t expired_leases = 0;
+  /// The receive was honoured as one for a window: an unseen return gives the group its turn back (S110), and
+  /// in a FIFO queue the receive took no other message of the group (S43).
+  bool keeps_turn = false;
   /// Used only without a `group_lease`, which otherwise holds the deadline.
   std::atomic<std::int64_t> own_deadline_ns{0};
   std::shared_ptr<GroupLease> group_lease;

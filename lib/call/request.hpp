@@ -201,6 +201,7 @@ struct ReceiveRequest final : Request {
     visibility_ms = other.visibility_ms;
     erase = other.erase;
     bind_to_session = other.bind_to_session;
+    is_for_window = other.is_for_window;
     attempt_id = other.attempt_id;
   }
   std::uint32_t epoch_of(std::size_t grant) const { return epochs.empty() ? epoch : epochs[grant]; }
@@ -213,6 +214,9 @@ struct ReceiveRequest final : Request {
   std::int64_t visibility_ms = 0;
   bool erase = false;
   bool bind_to_session = false;
+  /// The messages will wait in a worker's window, and may return unseen (S110). The leader may ignore this
+  /// wish; each grant says whether it was honoured.
+  bool is_for_window = false;
   std::string attempt_id;
   /// The time until which the receive waits for a first message. It is never later than `deadline`.
   SteadyTime wait_until;
