@@ -46,7 +46,8 @@ struct ConsumerOptions {
   std::uint32_t concurrency = 1;
   /// Number of messages to receive ahead of those being handled, 0 to 1,000. By default the consumer chooses
   /// it: while its jobs are quick, it receives up to 256 ahead and deletes in batches, and it returns what
-  /// has waited for 10 ms (S126). With 0, a handler's next job starts only when its last delete is durable.
+  /// has waited for 10 ms, or longer on a slow link (S126). With 0, a handler's next job starts only when its
+  /// last delete is durable.
   ///
   /// With a number, the messages wait as long as it takes, and their leases are extended. In a FIFO queue
   /// most of them are the next messages of the groups being handled. Prefetching is suspended while messages

@@ -536,6 +536,10 @@ struct Access {
   static const Queue& target(const Topic& topic) noexcept { return topic.target_; }
   static const auto& erases(const Transaction& transaction) noexcept { return transaction.erases_; }
   static const auto& sends(const Transaction& transaction) noexcept { return transaction.sends_; }
+  static void append(Transaction& transaction, const Transaction& more) {
+    transaction.erases_.append_range(more.erases_);
+    transaction.sends_.append_range(more.sends_);
+  }
   static Session session(std::shared_ptr<NodeState> node, SessionId id) {
     return Session(std::move(node), id);
   }

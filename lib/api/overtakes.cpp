@@ -24,8 +24,11 @@ Overtakes::Change Overtakes::change_of(const node::Request& request) noexcept {
     return {send->is_publish ? QueueId() : request.queue, levels_reached_by(*send)};
   Change change;
   if (const auto* transact = request.as<node::TransactRequest>()) {
-    for (const auto& part : transact->parts)
+    for (const auto& part : transact->parts) {
+      if (part.sends.items.empty()) continue;
+      change.queue = change.levels == 0 && !part.is_topic ? part.queue : QueueId();
       change.levels = std::max(change.levels, levels_reached_by(part.sends));
+    }
   }
   if (request.kind != node::Kind::command) return change;
   if (node::holds<engine::PauseQueue, engine::UpdateQueue, engine::DeleteQueue>(request))

@@ -303,6 +303,8 @@ struct TransactRequest final : Request {
     QueueId queue;
     /// The name of the queue, for error messages.
     std::string name;
+    /// Known only in the caller's process.
+    bool is_topic = false;
     std::vector<engine::SettleItem> erases;
     std::vector<std::uint32_t> epochs;
     std::vector<std::uint64_t> seals;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <span>
 
 #include "peerq/base/assert.hpp"
 
@@ -33,15 +34,29 @@ void HeldSet::erase(Held& held) noexcept {
 void DispatchOrder::add(HeldPtr held) {
   const GroupLease* lease = held->group_lease();
   if (lease == nullptr) return ready_.push_back(std::move(held));
-  const auto [at, is_new] = groups_.try_emplace(std::string(held->delivery.group_id()));
+  const auto [at, is_new] = groups_.try_emplace(Access::state(held->delivery)->group_id);
   Group& group = at->second;
   if (is_new) group.current = held;
   // The previous message keeps its lease alive, so no other lease can have that address.
   const Held& previous = group.waiting.empty() ? *group.current : *group.waiting.back();
   const bool shares_lease = !is_new && previous.group_lease() == lease;
   held->shared_renewal = shares_lease ? previous.shared_renewal : std::make_shared<LeaseRenewal>();
-  std::deque<HeldPtr>& queue = is_new ? ready_ : group.waiting;
-  queue.push_back(std::move(held));
+  if (is_new) return ready_.push_back(std::move(held));
+  group.waiting.push_back(std::move(held));
+}
+
+bool DispatchOrder::add_rerun(const HeldPtr& held) {
+  if (held->group_lease() != nullptr) {
+    const auto [at, is_new] = groups_.try_emplace(Access::state(held->delivery)->group_id);
+    if (is_new) at->second.current = held;
+    if (at->second.current != held) return false;
+  }
+  ready_.insert(ready_.begin() + static_cast<std::ptrdiff_t>(reruns()), held);
+  return true;
+}
+
+std::size_t DispatchOrder::reruns() const noexcept {
+  return static_cast<std::size_t>(std::ranges::find(ready_, false, &Held::is_rerun) - ready_.begin());
 }
 
 HeldPtr DispatchOrder::take() {
@@ -112,7 +127,16 @@ std::vector<HeldPtr> DispatchOrder::drop_ahead() {
   std::vector<HeldPtr> out;
   std::ranges::copy_if(ready_, std::back_inserter(out), is_received_ahead);
   std::erase_if(ready_, is_received_ahead);
-  for (const HeldPtr& held : out) finish(*held);
+  const std::size_t heads = out.size();
+  for (auto& [name, group] : groups_) {
+    // Whatever follows a message that returns must return too.
+    const bool is_head_dropped = !group.current->begun && is_received_ahead(group.current);
+    const auto first =
+        is_head_dropped ? group.waiting.begin() : std::ranges::find_if(group.waiting, is_received_ahead);
+    out.insert(out.end(), first, group.waiting.end());
+    group.waiting.erase(first, group.waiting.end());
+  }
+  for (const HeldPtr& held : std::span(out).first(heads)) finish(*held);
   return out;
 }
 
@@ -125,7 +149,7 @@ HeldPtr DispatchOrder::promote_lone() {
 
 DispatchOrder::Groups::iterator DispatchOrder::group_of(const Held& held) {
   if (held.group_lease() == nullptr) return groups_.end();
-  return groups_.find(std::string(held.delivery.group_id()));
+  return groups_.find(Access::state(held.delivery)->group_id);
 }
 
 void DispatchOrder::advance(Groups::iterator group) {

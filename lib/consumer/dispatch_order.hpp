@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <deque>
+#include <list>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -25,6 +26,10 @@ struct LeaseRenewal {
   /// No extension before this: the last one failed, or gave all that `max_lease_time` allows.
   SteadyTime extend_after{};
 };
+
+struct Held;
+using HeldPtr = std::shared_ptr<Held>;
+using HeldList = std::vector<HeldPtr>;
 
 /// A received message from its arrival to its settlement.
 struct Held {
@@ -50,6 +55,12 @@ struct Held {
   bool runs_alone = false;
   /// A handler has taken it.
   bool begun = false;
+  /// Its handler has ended, or its loop has moved on.
+  bool has_ended = false;
+  /// It runs in a batch that another job stands for.
+  bool is_companion = false;
+  /// It was in a batch that has failed.
+  bool is_rerun = false;
   /// The window has been told how long its job took.
   bool has_had_turn = false;
   /// It is being settled or released, or was left to the program.
@@ -66,14 +77,17 @@ struct Held {
   SteadyTime since;
   /// When the job of a loop counts as ended, after the program has settled or freed its message.
   SteadyTime ends_at = SteadyTime::never();
+  /// If it is the first job of a batch that is not settled yet: the other jobs, which start and end with it.
+  HeldList companions;
 
   // Guarded by the lease keeper's mutex.
   std::size_t keeper_position = absent;
   bool loss_reported = false;
+  /// How often the worker has taken the lease over from the program.
+  std::uint32_t takeovers = 0;
   LeaseRenewal own_renewal;
   std::shared_ptr<LeaseRenewal> shared_renewal;
 };
-using HeldPtr = std::shared_ptr<Held>;
 
 /// An unordered set of messages that allocates only to grow. Each message stores its own position, in a field
 /// that no other set uses.
@@ -101,13 +115,17 @@ class DispatchOrder {
  public:
   /// Adds a received message. Messages of one group must be added in their order, one lease after the other.
   void add(HeldPtr held);
+  /// Makes a job that has begun ready again, behind the other reruns. False if its group has moved on.
+  bool add_rerun(const HeldPtr& held);
+  /// The number of ready messages that are `Held::is_rerun`. They come first.
+  std::size_t reruns() const noexcept;
   /// The number of messages that `take` could return now.
   std::size_t ready() const noexcept { return ready_.size(); }
   /// What `take` would return. Requires `ready() > 0`.
   const Held& next() const noexcept { return *ready_.front(); }
   /// The first ready message that is `Held::ahead`, or null.
   const Held* first_ahead() const noexcept;
-  /// Removes and returns all of those. Each has a lease of its own.
+  /// Removes and returns all messages that are `Held::ahead`; those of a lease in order.
   std::vector<HeldPtr> drop_ahead();
   /// Returns the next message to handle and marks it as begun. Requires `ready() > 0`.
   HeldPtr take();
@@ -127,6 +145,10 @@ class DispatchOrder {
     const auto found = std::ranges::find_if(ready_, matches);
     return found == ready_.end() ? nullptr : *found;
   }
+  template <class Visit>
+  void for_each_ready(Visit visit) {
+    for (const HeldPtr& held : ready_) visit(*held);
+  }
   /// Moves the first ready message that must run alone to the front and returns it, or null.
   HeldPtr promote_lone();
   /// The number of FIFO groups with at least one held message.
@@ -136,8 +158,9 @@ class DispatchOrder {
   struct Group {
     /// The head of the group: either ready or being handled. Never null, because an empty group is erased.
     HeldPtr current;
-    /// The later messages, in order. None has begun, and none is in `ready_`.
-    std::deque<HeldPtr> waiting;
+    /// The later messages, in order. None has begun, and none is in `ready_`. Most groups have none, and an
+    /// empty list allocates nothing.
+    std::list<HeldPtr> waiting;
   };
   using Groups = std::unordered_map<std::string, Group>;
 

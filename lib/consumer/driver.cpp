@@ -3,6 +3,7 @@
 #include "consumer/driver.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <span>
 
 #include "api/queue/known_options.hpp"
@@ -26,7 +27,10 @@ WorkerDriver::WorkerDriver(Queue queue, const WorkerOptions& options, std::optio
     : queue_(std::move(queue)),
       extends_(options.extend),
       has_tokens_(has_tokens),
-      intake_(queue_, options, concurrency) {}
+      intake_(queue_, options, concurrency),
+      handlers_(concurrency.value_or(0)) {
+  if (options.batches) batching_.emplace(*options.batches, order_);
+}
 
 /// Stops without an allocation. The leases of the messages expire.
 void WorkerDriver::give_up() {
@@ -50,13 +54,20 @@ void WorkerDriver::lock_and_advance() {
   advance(lock);
 }
 
+void WorkerDriver::advance_later() {
+  node().core().executor().post(port::Lane::core, [self = shared_from_this()] {
+    self->contain([&self] { self->lock_and_advance(); });
+  });
+}
+
 /// No allocation separates the updates of the counters, so the assertions hold after an exception too.
 std::optional<WorkerDriver::Requests> WorkerDriver::plan() {
   PEERQ_ASSERT(progress_.running <= intake_.slots());
   PEERQ_ASSERT(progress_.settling + progress_.releasing <= progress_.requests);
   PEERQ_ASSERT(progress_.leaving <= progress_.settling && progress_.leaving <= held_.size());
-  PEERQ_ASSERT(unsent_.size() <= progress_.leaving);
-  if (!is_submitting_ && !progress_.is_stopping && occupancy() < intake_.wanted()) {
+  PEERQ_ASSERT(unsent_.size() + unsent_failures_.size() + outbox_.jobs() <= progress_.settling);
+  if (!is_submitting_ && !progress_.is_stopping && !outbox_.is_held_back() &&
+      occupancy() < intake_.wanted()) {
     if (auto receive = choose_receive()) {
       due().receive = std::move(receive);
       is_submitting_ = true;
@@ -65,7 +76,9 @@ std::optional<WorkerDriver::Requests> WorkerDriver::plan() {
   }
   // Deletes that were sent behind a refill would take a commit of their own, and delay the next refill.
   const std::size_t coming = order_.ready() + (intake_.is_refilling() ? 1 : 0);
-  if (!unsent_.empty() && intake_.window().are_deletes_due(unsent_.size(), coming)) flush_deletes();
+  if (unsent() > 0 && intake_.window().are_deletes_due(unsent(), coming)) flush_deletes();
+  if (outbox_.is_due()) due().shipments = outbox_.begin();
+  if (outbox_.is_held_back()) review_wait_for_room();
   if (!due_) return std::nullopt;
   return std::exchange(due_, std::nullopt);
 }
@@ -78,10 +91,7 @@ void WorkerDriver::submit(Requests&& requests) {
       is_submitting_ = false;
       std::optional<Requests> more = begun < receives_per_turn ? plan() : std::nullopt;
       lock.unlock();
-      if (begun == receives_per_turn) {
-        node().core().executor().post(port::Lane::core,
-                                      [self = shared_from_this()] { self->lock_and_advance(); });
-      }
+      if (begun == receives_per_turn) advance_later();
       if (!more) return;
       requests = std::move(*more);
       start(requests);
@@ -92,15 +102,17 @@ void WorkerDriver::submit(Requests&& requests) {
 /// The settlements and the receive share an entry.
 void WorkerDriver::start(Requests& requests) {
   requests.cancellation.request_stop();
+  requests.room_wait.request_stop();
   if (requests.reads_options) read_options();
   std::optional<node::SubmitBatch> batch;
-  if (!requests.deletes.empty() && !node::SubmitBatch::is_open()) batch.emplace();
-  if (!requests.deletes.empty()) send_deletes(std::move(requests.deletes));
+  const bool settles =
+      !requests.deletes.empty() || !requests.shipments.empty() || !requests.settlements.empty();
+  if (settles && !node::SubmitBatch::is_open()) batch.emplace();
+  for (auto&& deletes : requests.deletes | std::views::as_rvalue | std::views::chunk(limits::batch_max))
+    send_deletes(std::ranges::to<HeldList>(deletes));
+  for (Shipment& shipment : requests.shipments) ship(std::move(shipment));
+  for (const auto& [job, decision] : requests.settlements) settle(job, decision, {});
   if (!requests.releases.empty()) send_releases(requests.releases);
-  for (const HeldPtr& held : requests.refused) {
-    const Delivery& job = held->delivery;
-    settle(held, {.outcome = was_cancelled(job) ? done : reject(crash_reason(job))}, {});
-  }
   if (requests.receive) receive(*requests.receive);
   if (batch) batch->end();
   if (requests.check_leases_at != SteadyTime::never()) leases_->arm(requests.check_leases_at);
@@ -132,10 +144,20 @@ std::size_t WorkerDriver::occupancy() const {
 }
 
 std::optional<PlannedReceive> WorkerDriver::begin_receive(ReceiveFor purpose, std::size_t shares) {
+  // A batch that is about to start decides how much room is left.
+  if (batching_ && free_handlers() > 0 && has_enough()) return std::nullopt;
   const std::size_t groups = order_.groups() - std::min(order_.groups(), progress_.leaving);
   auto receive = intake_.begin_receive(purpose, occupancy(), groups, shares);
   if (receive) ++progress_.requests;
   return receive;
+}
+
+void WorkerDriver::limit_wait(PlannedReceive& plan) const {
+  if (!batching_ || batching_->wait_end() == SteadyTime::never()) return;
+  const SteadyTime end = batching_->wait_end();
+  plan.options.wait =
+      std::min(plan.options.wait, std::chrono::ceil<Milliseconds>(end - std::min(end, now())));
+  plan.may_wait_longer = false;
 }
 
 void WorkerDriver::receive(const PlannedReceive& plan) {
@@ -143,7 +165,7 @@ void WorkerDriver::receive(const PlannedReceive& plan) {
                                                        bool is_message_corrupt) mutable {
     pending.end([&] { received(plan, result, is_message_corrupt); });
   };
-  receive_for_consumer(queue_, plan.options, plan.may_wait_longer, plan.callers_stop, std::move(answer));
+  receive_for_consumer(queue_, plan, std::move(answer));
 }
 
 void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Delivery>>& result,
@@ -165,7 +187,6 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
                               (progress_.releasing > 0 && intake_.window().has_closed_since(plan.mark));
   const std::size_t free_slots =
       follows_window ? 0 : intake_.slots() - std::min(intake_.slots(), occupancy());
-  SteadyTime check_leases_at = SteadyTime::never();
   const Held* last_ahead = nullptr;
   for (std::size_t i = 0; i < arrived.size(); ++i) {
     auto held = std::make_shared<Held>(std::move(arrived[i]));
@@ -175,11 +196,9 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
     held->ahead = intake_.terms_of(plan, i, held->delivery, i < free_slots, time);
     if (held->ahead) last_ahead = held.get();
     held_.insert(held);
-    check_leases_at = std::min(check_leases_at, leases_->watch(held));
+    check_leases_at(leases_->watch(held));
     order_.add(std::move(held));
   }
-  if (check_leases_at != SteadyTime::never())
-    due().check_leases_at = std::min(due().check_leases_at, check_leases_at);
   if (result) read_options_if_due(time);
   if (progress_.is_stopping) {
     release(order_.drop_waiting(0));
@@ -190,6 +209,7 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
   } else if (last_ahead != nullptr && last_ahead->ahead) {
     check_at(last_ahead->ahead->until);
   }
+  if (batching_) set_handlers(handlers_);
   drop_surplus();
   check_at(intake_.isolation().review(held_, time));
   advance(lock);
@@ -240,6 +260,21 @@ void WorkerDriver::check_at(SteadyTime at) {
   if (at < check_at_) due().check_at = check_at_ = at;
 }
 
+/// Under the lock.
+void WorkerDriver::check_leases_at(SteadyTime at) {
+  if (at != SteadyTime::never()) due().check_leases_at = std::min(due().check_leases_at, at);
+}
+
+/// Under the lock.
+void WorkerDriver::watch_window(SteadyTime time) {
+  const Held* const oldest = order_.first_ahead();
+  if (is_outdated(oldest, time)) {
+    close_window();
+  } else if (oldest != nullptr && oldest->ahead) {
+    check_at(oldest->ahead->until);
+  }
+}
+
 /// Sends the deletes that wait, returns the messages that a slow job holds up, and ends a rest.
 void WorkerDriver::check(SteadyTime armed_for) {
   Lock lock(mutex_);
@@ -248,12 +283,7 @@ void WorkerDriver::check(SteadyTime armed_for) {
   const SteadyTime time = now();
   flush_deletes();
   note_check(time);
-  const Held* const oldest = order_.first_ahead();
-  if (is_outdated(oldest, time)) {
-    close_window();
-  } else if (oldest != nullptr && oldest->ahead) {
-    check_at(oldest->ahead->until);
-  }
+  watch_window(time);
   check_at(intake_.isolation().review(held_, time));
   advance(lock);
 }
@@ -281,7 +311,7 @@ void WorkerDriver::lose(const HeldPtr& held) {
       if (other->group_lease() == held->group_lease()) mark(other);
     }
     release(order_.drop_lease_of(*held));
-  } else if (order_.drop_if_waiting(held, intake_.slots() - progress_.running)) {
+  } else if (order_.drop_if_waiting(held, has_enough() && !held->is_rerun ? free_handlers() : 0)) {
     release({held});
   }
   lock.unlock();
@@ -296,6 +326,8 @@ void WorkerDriver::lose(const HeldPtr& held) {
 [[gnu::flatten]] std::size_t WorkerDriver::startable() const {
   const std::size_t ready = order_.ready();
   if (ready == 0 || progress_.is_stopping || intake_.has_surplus(occupancy())) return 0;
+  if (outbox_.is_held_back()) return 0;
+  if (batching_) return may_start_batch() ? 1 : 0;
   const std::size_t idle = intake_.slots() - progress_.running;
   if (progress_.leaving == 0) return std::min(ready, idle);
   const std::size_t limit = intake_.undeleted_max();
@@ -314,12 +346,15 @@ HeldPtr WorkerDriver::take() {
   };
   if (Access::state(held->delivery)->is_cancelled ||
       (keeps_crashing(held->delivery) && std::ranges::none_of(held_, is_earlier_attempt))) {
-    begin_settlement(held);
-    due().refused.push_back(std::move(held));
+    const Decision decision{.outcome =
+                                was_cancelled(held->delivery) ? done : reject(crash_reason(held->delivery))};
+    begin_settlement(held, decision);
+    due().settlements.push_back({std::move(held), decision});
     return nullptr;
   }
   held->since = intake_.window().begin_turn(held->since);
   ++progress_.running;
+  if (batching_) fill_batch(*held);
   return held;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // Drives every worker: it receives messages, holds them until a slot is free, and settles their jobs. It has
-// the window and its timer, the batched deletes (S126), and the isolation of jobs that may crash (S71).
+// the window and its timer, the batched deletes (S126), the isolation of jobs that may crash (S71), the sends
+// that handlers return (S127), and batches of jobs (S128), each of which its first job stands for.
 // `ConsumerPipeline` adds the threads that run handlers, and `LoopWorker` the calls of C's and Python's
 // loops.
 //
@@ -12,28 +13,35 @@
 // and timers complete on any thread, and what runs then is short and calls no user code. The mutex is never
 // held while calling the node.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <exception>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <utility>
 #include <vector>
 
 #include "call/tasks.hpp"
+#include "consumer/batching.hpp"
 #include "consumer/dispatch_order.hpp"
 #include "consumer/intake.hpp"
 #include "consumer/leases.hpp"
+#include "consumer/outbox.hpp"
 #include "consumer/settlement.hpp"
 
 namespace peerq::detail {
 
 /// What a driver has in progress.
 struct WorkerProgress {
-  /// Jobs that were taken and have not ended. At most the slots.
+  /// Jobs or batches that were taken and have not ended. At most the handlers.
   std::size_t running = 0;
+  /// The `Held::companions` of those.
+  std::size_t companions = 0;
   /// Receives and settlements in flight or due, and one for each lease that is being released. A request
   /// counts before it is submitted, so an exception can leave this too high but never too low.
   std::size_t requests = 0;
@@ -42,8 +50,13 @@ struct WorkerProgress {
   std::size_t releasing = 0;
   /// The settlements of messages that are `Held::is_leaving`.
   std::size_t leaving = 0;
+  /// Those of the jobs of a failed batch, which end when the job is ready again.
+  std::size_t rerunning = 0;
   /// The settlements for whose answer the program waits.
   std::size_t awaited = 0;
+  /// As in `ConsumerStatistics`.
+  std::uint64_t handled = 0;
+  std::uint64_t failed = 0;
   std::uint64_t leases_lost = 0;
   /// No receive and no job starts any more. It is never reset.
   bool is_stopping = false;
@@ -68,16 +81,23 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
 
  protected:
   using Lock = std::unique_lock<std::mutex>;
-  using HeldList = std::vector<HeldPtr>;
+
+  struct DecidedJob {
+    HeldPtr job;
+    Decision decision;
+  };
+  using DecidedJobs = std::vector<DecidedJob>;
 
   /// What was decided under the lock, and is started after it.
   struct Requests {
     std::stop_source cancellation{std::nostopstate};
+    std::stop_source room_wait{std::nostopstate};
     bool reads_options = false;
     HeldList deletes;
+    std::vector<Shipment> shipments;
     HeldList releases;
-    /// Jobs that were cancelled or keep crashing, and are settled without being run.
-    HeldList refused;
+    /// Those that take a request each.
+    DecidedJobs settlements;
     std::optional<PlannedReceive> receive;
     SteadyTime check_at = SteadyTime::never();
     SteadyTime check_leases_at = SteadyTime::never();
@@ -105,16 +125,25 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
 
   // Under the lock.
 
-  /// How many jobs could start now.
+  /// How many jobs or batches can run at once. With batches, call it before any other method of `advance`.
+  void set_handlers(std::size_t handlers);
+  bool takes_batches() const noexcept { return batching_.has_value(); }
+  /// A handler is free. If it takes batches and too few jobs are ready, it begins to wait for more.
+  void collect_batch();
+  /// Whether the ready messages are enough for a handler.
+  bool has_enough() const { return batching_ ? batching_->is_due(now()) : order_.ready() > 0; }
+  /// How many jobs could start now, or 1 if a batch could.
   std::size_t startable() const;
-  /// Starts the next job. Requires `startable() > 0`. Returns null if its message had to return or be refused
-  /// instead.
+  /// Starts the next job or batch. Requires `startable() > 0`. Returns null if its message had to return or
+  /// be refused instead.
   HeldPtr take();
-  /// Ends a job and settles it. A plain delete may wait for a batch, unless there is an `answer`. With
+  /// Ends a job and settles it without sends. That may wait for other jobs, unless there is an `answer`. With
   /// `may_commit`, the calling thread runs the commit if no job is waiting for it. Unlocks.
   void finish(Lock lock, const HeldPtr& held, const Decision& decision, SettleAnswer answer = {},
               bool may_commit = false);
-  /// Ends a job that the program settles by itself. Its lease is still extended.
+  /// The same for the result of `decide_all`. The jobs may have been let go.
+  void finish_all(Lock lock, DecidedJobs decided, bool may_commit = false);
+  /// Ends a job or batch that the program settles by itself. The leases are still extended.
   void let_go(const HeldPtr& held);
   /// Undoes `take` for a job that has not reached the program, and returns its message unseen.
   void take_back(const HeldPtr& held);
@@ -129,6 +158,10 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
   void begin_stop(const Error& cause);
   void release(const HeldList& messages);
   std::optional<PlannedReceive> begin_receive(ReceiveFor purpose, std::size_t shares = 1);
+  /// Ends the wait of a receive with that of the batch that it is to fill.
+  void limit_wait(PlannedReceive& plan) const;
+  /// False once the worker is stopping, has no loop left, or could lose a lease by that.
+  bool may_wait_for_room() const;
   void read_options_if_due(SteadyTime time);
   /// Makes sure that the timer fires no later than `at`.
   void check_at(SteadyTime at);
@@ -141,11 +174,14 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
   const HeldSet& held() const noexcept { return held_; }
   WorkerIntake& intake() noexcept { return intake_; }
   DispatchOrder& order() noexcept { return order_; }
+  const Outbox& outbox() const noexcept { return outbox_; }
   /// It also guards the fields of a derived class, and is taken before the lease keeper's mutex.
   std::mutex& mutex() const noexcept { return mutex_; }
 
   // Without the lock.
 
+  /// Decides about a batch, or about a job whose verdict has sends. It reports sends that no job can commit.
+  DecidedJobs decide_all(const HeldPtr& first, const Verdict& verdict, const HandlerEnd& end);
   void submit(Requests&& requests);
   void lock_and_advance();
   /// An exception in the worker's own code stops the node, as one in any other part does.
@@ -181,6 +217,10 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
 
   Requests& due() noexcept { return due_ ? *due_ : due_.emplace(); }
   std::size_t occupancy() const;
+  std::size_t free_handlers() const noexcept { return handlers_ - std::min(handlers_, progress_.running); }
+  void advance_later();
+  void check_leases_at(SteadyTime at);
+  void watch_window(SteadyTime time);
   void start(Requests& requests);
   void receive(const PlannedReceive& plan);
   void received(const PlannedReceive& plan, Result<std::vector<Delivery>>& result, bool is_message_corrupt);
@@ -191,12 +231,26 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
   void check(SteadyTime armed_for);
   void lose(const HeldPtr& held);
 
+  bool may_start_batch() const;
+  void fill_batch(Held& first);
+  void run_again(const HeldPtr& job);
+
+  void ship(Shipment shipment);
+  void committed(const Shipment& shipment, SteadyTime sent_at);
+  void refused(Shipment shipment, const Error& error, SteadyTime sent_at);
+  void review_wait_for_room();
+  void return_held_back(const std::deque<FinishedWork>& work, const Error& error);
+  void settle_refused(const FinishedWork& work, const Decision& decision);
+
   void end_turn(Held& held) noexcept;
-  void end_job(Held& held, bool has_failed) noexcept;
-  void begin_settlement(const HeldPtr& held);
+  void end_run(Held& first) noexcept;
+  void note_outcome(Held& job, const Decision& decision) noexcept;
+  void begin_settlement(const HeldPtr& held, const Decision& decision);
   void settle(const HeldPtr& held, const Decision& decision, SettleAnswer answer);
-  void end_settlement(Held& held) noexcept;
+  /// Without a `fate`, the job runs again.
+  void end_settlement(Held& held, std::optional<MessageFate> fate);
   void pass_fate_on(const Held& held, MessageFate fate);
+  std::size_t unsent() const noexcept { return unsent_.size() + unsent_failures_.size() + outbox_.unsent(); }
   void note_delete(SteadyTime sent_at);
   void flush_deletes();
   void send_deletes(HeldList messages);
@@ -212,14 +266,18 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
   std::shared_ptr<LeaseKeeper> leases_;
   WorkerIntake intake_;
   DispatchOrder order_;
+  std::optional<Batching> batching_;
+  std::size_t handlers_;
   HeldSet held_{&Held::driver_position};
   WorkerProgress progress_;
-  /// The deletes that wait for a batch.
+  /// The deletes and the nacks that wait to share a commit.
   HeldList unsent_;
+  DecidedJobs unsent_failures_;
+  Outbox outbox_;
   /// For the next `plan`.
   std::optional<Requests> due_;
   /// The time of the earliest timer. One is set whenever a delete is unsent, a message with `AheadTerms`
-  /// waits, or the isolation is on.
+  /// waits, a batch waits for jobs, sends wait for room, or the isolation is on.
   SteadyTime check_at_ = SteadyTime::never();
   /// A thread is submitting a receive, and afterwards begins those that have become possible.
   bool is_submitting_ = false;

@@ -1,5 +1,9 @@
 // WorkerDriver: settling the jobs that have ended, and releasing the messages that will not start.
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ranges>
 #include <unordered_set>
 #include <utility>
 
@@ -10,6 +14,20 @@
 
 namespace peerq::detail {
 
+namespace {
+
+bool is_plain_delete(const Decision& decision) noexcept {
+  const Outcome& outcome = decision.outcome;
+  return removes_message(decision) && outcome.kind == Outcome::Kind::done && outcome.result.empty();
+}
+
+bool is_plain_nack(const Decision& decision) noexcept {
+  return decision.own == OwnSettlement::none && decision.outcome.kind == Outcome::Kind::retry &&
+         !decision.is_held_back;
+}
+
+}  // namespace
+
 /// Under the lock.
 void WorkerDriver::end_turn(Held& held) noexcept {
   if (std::exchange(held.has_had_turn, true)) return;
@@ -17,36 +35,41 @@ void WorkerDriver::end_turn(Held& held) noexcept {
   intake_.window().end_turn(std::exchange(held.since, time), time);
 }
 
-/// Under the lock.
-void WorkerDriver::end_job(Held& held, bool has_failed) noexcept {
-  PEERQ_ASSERT(held.begun && progress_.running > 0);
+/// Under the lock. Frees the handler of a job or batch.
+void WorkerDriver::end_run(Held& first) noexcept {
+  PEERQ_ASSERT(first.begun && !first.has_ended && progress_.running > 0);
+  PEERQ_ASSERT(progress_.companions >= first.companions.size());
+  first.has_ended = true;
   --progress_.running;
-  end_turn(held);
-  intake_.isolation().note_end(held.delivery, has_failed || held.lost);
+  progress_.companions -= first.companions.size();
+  end_turn(first);
 }
 
 bool WorkerDriver::may_delay_delete(Held& held) {
   end_turn(held);
-  const bool has_company = order_.ready() > 0 || !unsent_.empty() || intake_.is_refilling();
+  const bool has_company = order_.ready() > 0 || unsent() > 0 || intake_.is_refilling();
   return has_company && !progress_.is_stopping && !held.lost &&
          intake_.window().may_delay_delete(held.delivery);
 }
 
 void WorkerDriver::finish(Lock lock, const HeldPtr& held, const Decision& decision, SettleAnswer answer,
                           bool may_commit) {
-  end_job(*held, decision.failed);
-  held->is_leaving = !progress_.is_stopping && !held->lost && removes_message(decision);
-  begin_settlement(held);
+  end_run(*held);
+  // Only if an exception has stopped the node before a batch was decided. The other leases expire.
+  for (const HeldPtr& job : std::exchange(held->companions, {})) forget(job);
+  note_outcome(*held, decision);
+  begin_settlement(held, decision);
   if (answer) ++progress_.awaited;
-  // Such a job keeps its slot for a while, so that the worker does not run through the backlog.
-  if (decision.is_held_back) intake_.window().close();
   const bool commits = may_commit && held->is_leaving && order_.ready() == 0;
-  const bool is_plain_delete =
-      held->is_leaving && decision.outcome.kind == Outcome::Kind::done && decision.outcome.result.empty();
+  const bool is_delete = is_plain_delete(decision);
   node::SubmitBatch batch;  // the settlement and the next receive share an entry
-  if (is_plain_delete && !answer && may_delay_delete(*held)) {
-    unsent_.push_back(held);
-    check_at(held->since + ReceiveWindow::hold_max);
+  if ((is_delete || is_plain_nack(decision)) && !answer && may_delay_delete(*held)) {
+    if (is_delete) {
+      unsent_.push_back(held);
+    } else {
+      unsent_failures_.push_back({held, decision});
+    }
+    check_at(held->since + intake_.window().hold());
   } else {
     lock.unlock();
     settle(held, decision, std::move(answer));
@@ -56,51 +79,155 @@ void WorkerDriver::finish(Lock lock, const HeldPtr& held, const Decision& decisi
   batch.end(commits);
 }
 
+WorkerDriver::DecidedJobs WorkerDriver::decide_all(const HeldPtr& first, const Verdict& verdict,
+                                                   const HandlerEnd& end) {
+  DecidedJobs decided;
+  decided.reserve(1 + first->companions.size());
+  decided.push_back({first, {}});
+  for (const HeldPtr& job : first->companions) decided.push_back({job, {}});
+  for (auto& [job, decision] : decided) {
+    if (decided.size() == 1) {
+      decision = decide(job->delivery, verdict, end);
+      break;
+    }
+    HandlerEnd own_end = end;
+    if (end.interruption == Interruption::lease_lost) {
+      const std::lock_guard lock(mutex_);
+      if (!job->lost) own_end.interruption = Interruption::none;
+    }
+    decision = decide_in_batch(job->delivery, verdict, own_end);
+  }
+  const auto explains_sends = [](const DecidedJob& one) {
+    return one.decision.outcome.sends != nullptr || was_cancelled(one.job->delivery);
+  };
+  if (has_sends(verdict) && std::ranges::none_of(decided, explains_sends)) {
+    report({errc::invalid_argument,
+            fmt::format(
+                "the handler has settled message {} itself, so the sends that it returned were not made; "
+                "leave the delete to the worker",
+                to_string(first->delivery.id()))});
+  }
+  return decided;
+}
+
+void WorkerDriver::finish_all(Lock lock, DecidedJobs decided, bool may_commit) {
+  const HeldPtr first = decided.front().job;
+  const bool was_let_go = first->has_ended;
+  if (!was_let_go) end_run(*first);
+  first->companions.clear();
+  const bool may_wait = may_delay_delete(*first);
+  HeldList senders;
+  Outcome outcome;
+  for (auto& [job, decision] : decided) {
+    if (was_let_go && held_.contains(*job)) continue;  // it is being released
+    if (was_let_go) held_.insert(job);
+    job->since = first->since;
+    note_outcome(*job, decision);
+    begin_settlement(job, decision);
+    if (decision.outcome.sends != nullptr) {
+      senders.push_back(std::move(job));
+      outcome = std::move(decision.outcome);
+    } else if (is_plain_delete(decision)) {
+      unsent_.push_back(std::move(job));
+    } else {
+      due().settlements.push_back({std::move(job), std::move(decision)});
+    }
+  }
+  if (!senders.empty()) {
+    intake_.window().note_sends(*outcome.sends);
+    outbox_.add(std::move(senders), std::move(outcome));
+  }
+  if (may_wait) {
+    check_at(first->since + intake_.window().hold());
+  } else {
+    flush_deletes();
+  }
+  const bool commits = may_commit && first->is_leaving && order_.ready() == 0;
+  node::SubmitBatch batch;
+  advance(lock);
+  batch.end(commits);
+}
+
+/// Under the lock.
+void WorkerDriver::note_outcome(Held& job, const Decision& decision) noexcept {
+  job.is_leaving = !progress_.is_stopping && !job.lost && removes_message(decision);
+  if (!decision.runs_singly) ++progress_.handled;
+  if (decision.failed) ++progress_.failed;
+  if (decision.failed || job.lost) intake_.window().note_failure(job.delivery);
+  // Such a job keeps its slot for a while, so that the worker does not run through the backlog.
+  if (decision.is_held_back) intake_.window().close();
+}
+
 void WorkerDriver::let_go(const HeldPtr& held) {
-  const DeliveryState& job = *Access::state(held->delivery);
-  // A lease that is left to expire counts like a nack, as when a supervisor's child has died.
-  const OwnSettlement own = job.own_settlement;
-  end_job(*held, own <= OwnSettlement::receipt || own == OwnSettlement::nack);
-  held->settled = true;
-  held_.erase(*held);
-  pass_fate_on(*held, job.settled_as.load().value_or(MessageFate::unknown));
+  end_run(*held);
+  const auto leave = [this](const HeldPtr& job) {
+    const DeliveryState& state = *Access::state(job->delivery);
+    // A lease that is left to expire counts like a nack, as when a supervisor's child has died.
+    const OwnSettlement own = state.own_settlement;
+    if (own <= OwnSettlement::receipt || own == OwnSettlement::nack || job->lost)
+      intake_.window().note_failure(job->delivery);
+    intake_.window().forget(job->delivery);
+    job->settled = true;
+    held_.erase(*job);
+    pass_fate_on(*job, state.settled_as.load().value_or(MessageFate::unknown));
+  };
+  leave(held);
+  std::ranges::for_each(held->companions, leave);
 }
 
 void WorkerDriver::take_back(const HeldPtr& held) {
   --progress_.running;
-  pass_fate_on(*held, MessageFate::returned);
-  held->begun = false;
-  release({held});
+  progress_.companions -= held->companions.size();
+  HeldList jobs = std::exchange(held->companions, {});
+  jobs.insert(jobs.begin(), held);
+  for (const HeldPtr& job : jobs) {
+    pass_fate_on(*job, MessageFate::returned);
+    job->begun = false;
+  }
+  release(jobs);
 }
 
-/// Under the lock.
-void WorkerDriver::begin_settlement(const HeldPtr& held) {
+/// Under the lock. Sends may have to wait for room, so their job's lease is still extended.
+void WorkerDriver::begin_settlement(const HeldPtr& held, const Decision& decision) {
   held->settled = true;
-  leases_->forget(held);
+  if (decision.outcome.sends != nullptr) {
+    check_leases_at(leases_->take_over(held));
+  } else {
+    leases_->forget(held);
+  }
   ++progress_.requests;
   ++progress_.settling;
+  progress_.rerunning += decision.runs_singly ? 1U : 0U;
   progress_.leaving += held->is_leaving ? 1U : 0U;
 }
 
 /// Under the lock.
-void WorkerDriver::end_settlement(Held& held) noexcept {
+void WorkerDriver::end_settlement(Held& held, std::optional<MessageFate> fate) {
   PEERQ_ASSERT(held.settled && progress_.settling > 0);
   --progress_.requests;
   --progress_.settling;
   progress_.leaving -= held.is_leaving ? 1U : 0U;
   held_.erase(held);
+  if (!fate) return;
+  intake_.window().forget(held.delivery);
+  pass_fate_on(held, *fate);
 }
 
 void WorkerDriver::settle(const HeldPtr& held, const Decision& decision, SettleAnswer answer) {
-  auto settled = [this, pending = Pending(*this), held,
+  auto settled = [this, pending = Pending(*this), held, is_rerunning = decision.runs_singly,
                   answer = std::move(answer)](const Settlement& settlement) mutable {
     pending.end([&] {
       if (!answer && settlement.error.code != errc::ok) report(settlement.error);
       Lock lock(mutex_);
       if (held->is_leaving) note_delete(held->since);
-      end_settlement(*held);
       if (answer) --progress_.awaited;
-      pass_fate_on(*held, settlement.fate);
+      if (is_rerunning) --progress_.rerunning;
+      if (settlement.runs_singly) {
+        end_settlement(*held, std::nullopt);
+        run_again(held);
+      } else {
+        end_settlement(*held, settlement.fate);
+      }
       advance(lock);
     });
     if (answer) answer(settlement.error);
@@ -115,26 +242,29 @@ void WorkerDriver::pass_fate_on(const Held& held, MessageFate fate) {
   if (fate == MessageFate::returned) {
     for (const auto& returned : order_.drop_lease_of(held)) forget(returned);
   }
+  const std::size_t ready = order_.ready();
   order_.finish(held);
+  if (order_.ready() > ready) watch_window(now());
 }
 
 /// Under the lock, before the settlement ends.
 void WorkerDriver::note_delete(SteadyTime sent_at) {
   const SteadyTime time = now();
   intake_.window().note_delete(time - sent_at);
-  if (order_.ready() > 0 && progress_.running < intake_.slots() && startable() == 0)
-    intake_.window().note_stall(time);
+  if (order_.ready() > 0 && free_handlers() > 0 && startable() == 0) intake_.window().note_stall(time);
 }
 
 /// Under the lock.
 void WorkerDriver::flush_deletes() {
+  outbox_.flush();
+  if (!unsent_failures_.empty())
+    due().settlements.append_range(std::exchange(unsent_failures_, {}) | std::views::as_rvalue);
   if (unsent_.empty()) return;
   HeldList& deletes = due().deletes;
   if (deletes.empty()) return deletes.swap(unsent_);
   deletes.append_range(std::exchange(unsent_, {}));
 }
 
-/// These messages belong to no FIFO group, so their fate decides about no others.
 void WorkerDriver::send_deletes(HeldList messages) {
   std::vector<Delivery> deliveries;
   deliveries.reserve(messages.size());
@@ -151,7 +281,11 @@ void WorkerDriver::send_deletes(HeldList messages) {
       }
       Lock lock(mutex_);
       note_delete(sent_at);
-      for (const auto& held : batch) end_settlement(*held);
+      for (std::size_t i = 0; i < batch.size(); ++i) {
+        Held& held = *batch[i];
+        const bool has_fate = results && held.group_lease() != nullptr;
+        end_settlement(held, has_fate ? fate_of_delete(held.delivery, (*results)[i]) : MessageFate::unknown);
+      }
       advance(lock);
     });
   };
@@ -185,7 +319,8 @@ void WorkerDriver::send_releases(const HeldList& messages) {
     std::vector<Delivery> deliveries;
     std::vector<std::size_t> seen;
     for (; next != messages.end() && batch.size() < limits::batch_max; ++next) {
-      if ((*next)->begun) seen.push_back(batch.size());  // `release` has made the flag final
+      if ((*next)->begun || (*next)->is_rerun)
+        seen.push_back(batch.size());  // `release` has made the flag final
       batch.push_back(*next);
       deliveries.push_back((*next)->delivery);
     }

@@ -17,10 +17,12 @@ WorkerIntake::WorkerIntake(const Queue& queue, const WorkerOptions& options,
                            std::optional<std::size_t> concurrency)
     : visibility_timeout_(options.visibility_timeout),
       fifo_(Access::handle(queue)->fifo),
-      always_reads_options_(!concurrency || (options.isolate_last_attempts && *concurrency > 1)),
+      takes_batches_(options.batches.has_value()),
+      always_reads_options_(!concurrency || takes_batches_ ||
+                            (options.isolate_last_attempts && *concurrency > 1)),
       slots_(concurrency.value_or(0)),
-      window_(queue, options.prefetch),
-      isolation_(window_, options.isolate_last_attempts && concurrency != 1U,
+      window_(queue, options.prefetch, options.batches ? options.batches->size : 1),
+      isolation_(window_, options.isolate_last_attempts && (concurrency != 1U || takes_batches_),
                  Access::handle(queue)->node->core().clock().wall()) {}
 
 std::optional<PlannedReceive> WorkerIntake::begin_receive(ReceiveFor purpose, std::size_t held,
@@ -28,14 +30,19 @@ std::optional<PlannedReceive> WorkerIntake::begin_receive(ReceiveFor purpose, st
   const std::size_t taken = held + requested_;
   if (taken >= wanted()) return std::nullopt;
   const bool is_single = purpose == ReceiveFor::one_loop || purpose == ReceiveFor::prompt_loop;
-  const std::size_t available = is_single ? 1 : wanted() - taken;
-  const bool fills_window = !is_single && window_.adapts() && wanted() > slots_;
   const std::size_t free_slots = slots_ - std::min(slots_, taken);
+  const std::size_t unit = window_.batch_size();
+  const std::size_t available =
+      std::min(wanted() - taken, is_single ? std::clamp<std::size_t>(free_slots, 1, unit) : wanted());
+  const bool fills_window = !is_single && window_.adapts() && wanted() > slots_;
   if (fills_window && free_slots == 0 && !window_.wants_refill(available)) return std::nullopt;
   // A window is refilled in halves, and not in shares.
-  std::size_t count = fills_window ? available : (available + shares - 1) / shares;
+  std::size_t count = fills_window || takes_batches_ ? available : (available + shares - 1) / shares;
   count = std::min<std::size_t>(count, limits::receive_messages_max);
-  if (fifo_ && groups < slots_) {
+  if (fills_window && count > unit) count -= count % unit;
+  PlannedReceive plan;
+  plan.is_for_window = fills_window || (fifo_ && takes_batches_) || window_.asks_for_turns(is_single);
+  if (fifo_ && groups < slots_ && !(plan.is_for_window && window_.may_keep_turns())) {
     // A receive may bring a single group, which occupies one slot: reserve one per other idle slot.
     const std::size_t reserved = slots_ - groups - 1;
     count = count > reserved ? count - reserved : 1;
@@ -43,13 +50,13 @@ std::optional<PlannedReceive> WorkerIntake::begin_receive(ReceiveFor purpose, st
   ++receives_;
   requested_ += count;
   if (purpose == ReceiveFor::loops) is_refilling_ = true;
-  const bool may_get_ahead = fills_window || purpose == ReceiveFor::prompt_loop;
-  PlannedReceive plan{.purpose = purpose,
-                      .options = {.max_messages = static_cast<std::uint32_t>(count),
-                                  .visibility_timeout = visibility_timeout_,
-                                  .stop = cancellation_.get_token()},
-                      .ahead_from = fills_window ? free_slots : count,
-                      .mark = may_get_ahead ? window_.begin_receive() : 0};
+  plan.purpose = purpose;
+  plan.options.max_messages = static_cast<std::uint32_t>(count);
+  plan.options.visibility_timeout = visibility_timeout_;
+  plan.options.stop = cancellation_.get_token();
+  plan.ahead_from = fills_window ? free_slots : count;
+  if (fills_window || takes_batches_ || purpose == ReceiveFor::prompt_loop)
+    plan.mark = window_.begin_receive();
   if (purpose == ReceiveFor::handlers) {
     plan.options.wait = fills_window ? ReceiveWindow::idle_time : receive_wait;
     plan.may_wait_longer = true;
@@ -67,7 +74,13 @@ void WorkerIntake::end_receive(const PlannedReceive& plan, std::span<const Deliv
   const auto is_at_risk = [this](const Delivery& one) { return window_.is_at_risk(one); };
   const bool holds_risk = window_.is_suspended() && (window_.adapts() || window_.needs_options()) &&
                           std::ranges::any_of(held, is_at_risk, &Held::delivery);
-  window_.note_receive(plan.options.max_messages, arrived, holds_risk, now);
+  if (plan.is_for_window && !arrived.empty()) window_.note_turns(arrived);
+  // Its own leases can be why a worker gets nothing, and the messages that it holds are still next.
+  if (arrived.empty() && std::ranges::any_of(held, [](const HeldPtr& one) { return !one->settled; })) {
+    window_.note_shortage();
+  } else {
+    window_.note_receive(plan.options.max_messages, arrived, holds_risk, now);
+  }
   isolation_.note_arrival(arrived, held, now);
 }
 
@@ -81,7 +94,7 @@ std::optional<AheadTerms> WorkerIntake::terms_of(const PlannedReceive& plan, std
   if (plan.purpose == ReceiveFor::handlers && has_slot &&
       (position < plan.ahead_from || !window_.is_overtaken(delivery, plan.mark)))
     return std::nullopt;
-  return AheadTerms{.mark = plan.mark, .until = now + ReceiveWindow::hold_max};
+  return AheadTerms{.mark = plan.mark, .until = now + window_.hold()};
 }
 
 }  // namespace peerq::detail

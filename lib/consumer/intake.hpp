@@ -12,6 +12,8 @@
 #include <stop_token>
 #include <utility>
 
+#include "api/queue/receive.hpp"
+#include "consumer/batching.hpp"
 #include "consumer/dispatch_order.hpp"
 #include "consumer/isolation.hpp"
 #include "consumer/receive_window.hpp"
@@ -24,6 +26,8 @@ struct WorkerOptions {
   std::optional<Milliseconds> visibility_timeout = {};
   bool extend = true;
   bool isolate_last_attempts = true;
+  /// Set if the handlers take batches.
+  std::optional<BatchLimits> batches = {};
 
   friend bool operator==(const WorkerOptions&, const WorkerOptions&) = default;
 };
@@ -36,15 +40,11 @@ enum class ReceiveFor : std::uint8_t {
   prompt_loop,  ///< A loop that is deleting its job, and is expected to come back. It does not wait.
 };
 
-struct PlannedReceive {
+struct PlannedReceive : WorkerReceive {
   ReceiveFor purpose = ReceiveFor::handlers;
-  ReceiveOptions options;
   /// No handler was free for the messages from this position on.
   std::size_t ahead_from = 0;
   Overtakes::Mark mark = 0;
-  /// See `receive_for_consumer`.
-  bool may_wait_longer = false;
-  std::stop_token callers_stop = {};
   /// The loop or the call that it is for.
   std::shared_ptr<void> asker = {};
 };
@@ -60,7 +60,7 @@ class WorkerIntake {
   Isolation& isolation() noexcept { return isolation_; }
   const Isolation& isolation() const noexcept { return isolation_; }
 
-  /// How many jobs can run at once.
+  /// How many jobs can run at once. With batches, that changes with the sizes of those that run.
   std::size_t slots() const noexcept { return slots_; }
   void set_slots(std::size_t slots) noexcept { slots_ = slots; }
 
@@ -100,6 +100,7 @@ class WorkerIntake {
 
   const std::optional<Milliseconds> visibility_timeout_;
   const bool fifo_;
+  const bool takes_batches_;
   const bool always_reads_options_;
 
   std::size_t slots_;

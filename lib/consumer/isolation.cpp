@@ -1,7 +1,7 @@
 #include "consumer/isolation.hpp"
 
 #include <algorithm>
-#include <new>
+#include <cstdint>
 
 #include "consumer/crashing_jobs.hpp"
 
@@ -12,8 +12,6 @@ namespace {
 /// How long a worker takes no job after it has released a lone message, unless its running jobs end first.
 constexpr Milliseconds rest_after_release{250};
 constexpr std::uint32_t lone_releases_max = 3;
-/// Other workers may get the next attempts, and nothing else would then empty the map.
-constexpr std::size_t failed_here_max = 16'384;
 
 /// Nothing waits for a job that has lost its lease, because it may never end.
 bool holds_lone_message(const HeldSet& held) noexcept {
@@ -29,9 +27,7 @@ Isolation::Isolation(const ReceiveWindow& window, bool is_enabled, WallTime now)
 /// A delivery does not say how the previous attempt ended. A reason shows that some attempt was nacked. That
 /// is taken to be the previous one, unless an earlier run of this process may have had the message since.
 bool Isolation::may_follow_crash(const Delivery& delivery) const {
-  if (delivery.receive_count() == 1) return false;
-  const auto failed = failed_here_.find(delivery.id());
-  if (failed != failed_here_.end() && failed->second + 1 == delivery.receive_count()) return false;
+  if (delivery.receive_count() == 1 || window_.follows_own_failure(delivery)) return false;
   return delivery.failure().last_error.empty() || delivery.sent_at() < started_;
 }
 
@@ -56,20 +52,6 @@ void Isolation::note_arrival(std::span<const Delivery> arrived, const HeldSet& h
     rest_end_ = now + rest_after_release;
   } else if (is_on_) {
     is_on_ = holds_lone_message(held);
-  }
-}
-
-void Isolation::note_end(const Delivery& delivery, bool has_failed) noexcept {
-  if (!is_enabled_) return;
-  if (!has_failed) {
-    if (Access::state(delivery)->receive_count > 1) failed_here_.erase(delivery.id());
-    return;
-  }
-  if (failed_here_.size() == failed_here_max) failed_here_.clear();
-  try {
-    failed_here_[delivery.id()] = delivery.receive_count();
-  } catch (const std::bad_alloc&) {
-    // At worst, the message's last attempt runs alone.
   }
 }
 

@@ -9,8 +9,6 @@
 // only briefly after a release, and after a few releases one worker keeps the message.
 
 #include <chrono>
-#include <cstdint>
-#include <map>
 #include <span>
 
 #include "consumer/dispatch_order.hpp"
@@ -21,7 +19,7 @@ namespace peerq::detail {
 /// **Thread** one at a time: guarded by its driver's mutex.
 class Isolation {
  public:
-  /// `window` knows which attempt is the last.
+  /// `window` knows which attempt is the last, and which have failed in this worker.
   Isolation(const ReceiveWindow& window, bool is_enabled, WallTime now);
 
   /// The worker holds one message at a time.
@@ -33,8 +31,6 @@ class Isolation {
 
   /// `held` are the messages from before.
   void note_arrival(std::span<const Delivery> arrived, const HeldSet& held, SteadyTime now);
-  /// The job has ended, so its attempt did not end in a crash.
-  void note_end(const Delivery& delivery, bool has_failed) noexcept;
   /// Ends the isolation if the worker has rested and holds no lone message. Returns when to call it again.
   SteadyTime review(const HeldSet& held, SteadyTime now) noexcept;
 
@@ -47,8 +43,6 @@ class Isolation {
 
   bool is_on_ = false;
   SteadyTime rest_end_;
-  /// For a message that has failed in this worker, the number of that attempt.
-  std::map<MessageId, std::uint32_t> failed_here_;
 };
 
 }  // namespace peerq::detail

@@ -55,6 +55,19 @@ void LeaseKeeper::forget(const HeldPtr& held) {
   watched_.erase(*held);
 }
 
+SteadyTime LeaseKeeper::take_over(const HeldPtr& held) {
+  const std::lock_guard lock(mutex_);
+  ++held->takeovers;
+  if (watched_.contains(*held)) return SteadyTime::never();
+  watched_.insert(held);
+  return due_of(*held).next();
+}
+
+void LeaseKeeper::forget_unless_taken_over(const HeldPtr& held, std::uint32_t takeovers) {
+  const std::lock_guard lock(mutex_);
+  if (held->takeovers == takeovers) watched_.erase(*held);
+}
+
 bool LeaseKeeper::watches(const Held& held) {
   const std::lock_guard lock(mutex_);
   return watched_.contains(held);
@@ -124,14 +137,14 @@ void LeaseKeeper::extended(const HeldPtr& held, const Result<Extended>& result) 
   {
     const std::lock_guard lock(mutex_);
     const bool is_watched = watched_.contains(*held);
+    PEERQ_ASSERT(held->renewal().extending);
+    held->renewal().extending = false;
     // The later messages of a FIFO group share the lease, and need it even when this one is settled.
     if (!is_watched && held->group_lease() == nullptr) return;
     lost = is_watched && (has_lease_ended(code) || ends_consumer(code));
     const bool is_longest = result && result->granted < length;  // `max_lease_time` is reached
     const Milliseconds pause =
         std::max(result ? Milliseconds(0) : length / extend_retry_part, Milliseconds(1));
-    PEERQ_ASSERT(held->renewal().extending);
-    held->renewal().extending = false;
     held->renewal().extend_after =
         lost || is_longest ? SteadyTime::never() : node().core().clock().steady() + pause;
     held->loss_reported = held->loss_reported || lost;

@@ -5,6 +5,7 @@
 // callback that blocks cannot delay it.
 
 #include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -23,6 +24,11 @@ class LeaseKeeper : public std::enable_shared_from_this<LeaseKeeper> {
   /// call nothing, so the caller may hold a lock.
   SteadyTime watch(const HeldPtr& held);
   void forget(const HeldPtr& held);
+  /// Like `watch`, for a job of a loop that may be watched already. From now on, `forget_unless_taken_over`
+  /// does nothing for those who have had the job.
+  SteadyTime take_over(const HeldPtr& held);
+  /// `takeovers` is what `Held::takeovers` was when the caller got the job.
+  void forget_unless_taken_over(const HeldPtr& held, std::uint32_t takeovers);
   bool watches(const Held& held);
   /// Makes sure that the leases are checked no later than `at`.
   void arm(SteadyTime at);

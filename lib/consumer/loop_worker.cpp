@@ -16,9 +16,13 @@ namespace {
 /// How often a call that has no receive looks at its stop token, its deadline and the other loops' jobs.
 constexpr Milliseconds taker_poll{50};
 
+bool is_last_job_of(const JobLoop& loop, const Delivery& delivery) noexcept {
+  return loop.job != nullptr && Access::state(loop.job->delivery) == Access::state(delivery);
+}
+
+/// A job of a batch is deleted like any other message, and the batch goes on.
 bool is_job_of(const JobLoop& loop, const Delivery& delivery) noexcept {
-  return loop.job != nullptr && loop.job->is_running() &&
-         Access::state(loop.job->delivery) == Access::state(delivery);
+  return is_last_job_of(loop, delivery) && loop.job->is_running() && loop.job->companions.empty();
 }
 
 }  // namespace
@@ -70,9 +74,9 @@ void LoopWorker::erase(const LoopPtr& loop, const Delivery& delivery, SettleAnsw
     answer(error);
   };
   const ReceiveWindow& window = intake().window();
-  // A message that returns unseen has spent the turn of its group or level.
-  const bool may_return = !loop->options.is_worker && window.takes_turns();
-  if (loop->is_prompt && !may_return && window.may_receive_with_delete(delivery, now()))
+  const bool may_lose_turn = !loop->options.is_worker && window.loses_turns();
+  if (loop->is_prompt && !may_lose_turn && !takes_batches() &&
+      window.may_receive_with_delete(delivery, now()))
     erasing_.push_back(loop);
   const HeldPtr job = std::exchange(loop->job, nullptr);
   if (node().contain([&] { finish(std::move(lock), job, {}, std::move(on_end)); })) return;
@@ -91,8 +95,26 @@ bool LoopWorker::erase_later(const LoopPtr& loop, const Delivery& delivery) {
   return true;
 }
 
+Error LoopWorker::complete(const LoopPtr& loop, const Delivery& first, Outcome outcome) {
+  if (node().has_failed()) return node().failure();
+  Lock lock(mutex());
+  if (progress().is_stopping) return progress().status;
+  if (!is_last_job_of(*loop, first))
+    return {errc::invalid_argument,
+            "the message is not the last that this consumer has returned, or was acked"};
+  const HeldPtr job = std::exchange(loop->job, nullptr);
+  lock.unlock();
+  contain([&] {
+    DecidedJobs decided = decide_all(job, {.outcome = std::move(outcome)}, {});
+    finish_all(Lock(mutex()), std::move(decided));
+  });
+  return {};
+}
+
 bool LoopWorker::give_back(const HeldPtr& job) {
   Lock lock(mutex());
+  // The first job of its batch takes it back.
+  if (job->is_companion) return true;
   if (!job->is_running()) return false;
   contain([&] {
     Lock own = std::move(lock);
@@ -113,7 +135,7 @@ void LoopWorker::end_loop(JobLoop& loop) {
 
 void LoopWorker::advance(Lock& lock) {
   // Several threads may share a loop.
-  intake().set_slots(std::max(loops_, progress().running + takers_.size()));
+  set_handlers(std::max(loops_, progress().running + takers_.size()));
   drop_surplus();
   std::vector<TakerPtr> answered;
   bool is_polled = false;
@@ -161,6 +183,7 @@ void LoopWorker::serve(Taker& taker) {
   // No flush is about the message of its own receive, which has no limit on its wait.
   const auto has_no_terms = [](const HeldPtr& held) { return !held->ahead; };
   const HeldPtr own = std::exchange(taker.has_received, false) ? order().find(has_no_terms) : nullptr;
+  if (!taker.result) collect_batch();
   while (!taker.result && (!flush_deadline_ || (own != nullptr && !own->settled)) && startable() > 0) {
     // A loop may have paused for longer than the leases of a fixed window could be extended.
     const Held& first = order().next();
@@ -172,21 +195,31 @@ void LoopWorker::serve(Taker& taker) {
     if (job == nullptr) continue;
     if (own != nullptr)
       own->ahead = job->ahead;  // If an earlier message came first, this one waits in its place.
-    taker.result = LoopJob{job, taker.worker};
-    // Its group's next lease does not wait for it, because nothing tells when the program has settled it.
-    order().finish_if_last(*job);
-    end_job_of(*taker.loop);
-    taker.loop->job = job;
-    if (taker.loop->has_ended) end_job_of(*taker.loop);
+    hand_over(taker, job);
   }
-  if (taker.result || !intake().isolation().is_on() || now() < taker.until) return;
+  if (taker.result || now() < taker.until) return;
+  // The caller may be the one that has to make room. A worker would take it for an empty queue.
+  if (outbox().is_held_back() && !taker.loop->options.is_worker) taker.result = LoopJob();
+  if (!intake().isolation().is_on()) return;
   if (std::ranges::any_of(held(), [this](const HeldPtr& job) { return is_working(*job) && !job->lost; }))
     taker.result = LoopJob();
 }
 
-/// Under the lock. A loop need not come back after it has settled or freed its message.
+/// Under the lock.
+void LoopWorker::hand_over(Taker& taker, const HeldPtr& job) {
+  taker.result = LoopJob{job, taker.worker, job->companions};
+  // A group's next lease does not wait for its job, because nothing tells when the program has settled it.
+  order().finish_if_last(*job);
+  for (const HeldPtr& other : job->companions) order().finish_if_last(*other);
+  end_job_of(*taker.loop);
+  taker.loop->job = job;
+  if (taker.loop->has_ended) end_job_of(*taker.loop);
+}
+
+/// Under the lock. A loop need not come back after it has settled or freed its messages.
 bool LoopWorker::is_working(const Held& job) const {
-  return job.is_running() && leases()->watches(job) && !may_be_settled(job.delivery);
+  return (job.is_running() && leases()->watches(job) && !may_be_settled(job.delivery)) ||
+         std::ranges::any_of(job.companions, [this](const HeldPtr& other) { return is_working(*other); });
 }
 
 /// A receive must not overtake a release, whose messages come first in the queue. Nor may a refill overtake
@@ -198,8 +231,10 @@ std::optional<PlannedReceive> LoopWorker::choose_receive() {
       std::ranges::none_of(takers_, &Taker::is_receiving))
     return begin_receive(ReceiveFor::loops);
   // The next message of a group becomes ready when the previous one has left.
-  const bool has_messages = order().ready() > 0 || (order().groups() > 0 && progress().leaving > 0);
-  const auto lacking = std::ranges::find_if(takers_, [has_messages](const TakerPtr& taker) {
+  const bool has_messages =
+      has_enough() || progress().rerunning > 0 || (order().groups() > 0 && progress().leaving > 0);
+  const auto lacking = std::ranges::find_if(takers_, [&](const TakerPtr& taker) {
+    if (taker->awaits_sends && outbox().jobs() > 0) return false;
     return !has_messages && !taker->result && !taker->is_receiving && !taker->loop->is_receiving;
   });
   // Without a window, the messages that wait here came with the deletes of other loops.
@@ -218,7 +253,9 @@ std::optional<PlannedReceive> LoopWorker::choose_receive() {
   const auto left = std::chrono::ceil<Milliseconds>(taker.until - std::min(taker.until, now()));
   plan->options.wait = std::min(taker.loop->options.wait, left);
   plan->may_wait_longer = taker.loop->options.may_wait_longer;
-  plan->callers_stop = taker.stop;
+  plan->second_stop = taker.stop;
+  if (order().ready() > 0) plan->options.wait = limits::batch_wait_max;
+  limit_wait(*plan);
   plan->asker = *lacking;
   return plan;
 }
@@ -233,7 +270,9 @@ void LoopWorker::note_receive(Lock& /*lock*/, const PlannedReceive& plan,
   taker.has_received = result && !result->empty();
   if (taker.result || result.error() == errc::cancelled) return;
   if (!result) taker.result = result.error();
-  if (result && result->empty() && order().ready() == 0) taker.result = LoopJob();
+  if (!result || !result->empty() || order().ready() > 0) return;
+  taker.awaits_sends = outbox().jobs() > 0;
+  if (!taker.awaits_sends && progress().rerunning == 0) taker.result = LoopJob();
 }
 
 /// A job that was settled or freed ends one poll later, which gives its settlement time to commit before a
@@ -241,7 +280,7 @@ void LoopWorker::note_receive(Lock& /*lock*/, const PlannedReceive& plan,
 void LoopWorker::note_check(SteadyTime time) {
   HeldList ended;
   for (const HeldPtr& job : held()) {
-    if (!job->is_running() || is_working(*job)) continue;
+    if (!job->is_running() || job->is_companion || is_working(*job)) continue;
     job->ends_at = std::min(job->ends_at, time + taker_poll);
     if (time >= job->ends_at) ended.push_back(job);
   }
@@ -261,7 +300,9 @@ bool LoopWorker::is_flushing() const {
     return taker->is_receiving && !taker->stop.stop_requested() && !progress().is_stopping;
   };
   const auto wanted = static_cast<std::size_t>(std::ranges::count_if(takers_, is_wanted));
-  return progress().requests > progress().awaited + wanted && !node().has_failed();
+  // Sends that wait for room return only when the last loop has ended.
+  const std::size_t held_back = outbox().is_held_back() && may_wait_for_room() ? outbox().jobs() : 0;
+  return progress().requests > progress().awaited + wanted + held_back && !node().has_failed();
 }
 
 /// Under the lock.

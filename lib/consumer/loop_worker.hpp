@@ -33,7 +33,7 @@ struct JobLoop {
   /// It is a slot from its first `next` until `end_loop`, which may come first.
   bool is_slot = false;
   bool has_ended = false;
-  /// Its last job, which may have ended.
+  /// Its last job, or the first of its last batch. It may have ended.
   HeldPtr job = {};
   /// When its last delete ended, until it asks again.
   std::optional<SteadyTime> erased_at = {};
@@ -51,6 +51,8 @@ class LoopWorker;
 struct LoopJob {
   HeldPtr held;
   std::shared_ptr<LoopWorker> worker;
+  /// The other jobs of its batch.
+  HeldList companions = {};
 };
 
 /// **Thread** any. Answers run on any thread, possibly inside the call.
@@ -67,7 +69,13 @@ class LoopWorker final : public WorkerDriver {
   /// Returns whether the message will be deleted in a batch, or was settled by its job. Otherwise the caller
   /// must call `erase`.
   bool erase_later(const LoopPtr& loop, const Delivery& delivery);
-  /// Releases a job that has not reached the program. False if it no longer counts as running.
+  /// Ends the loop's job or batch, which `first` began, as a `Consumer` does when a handler has returned
+  /// `outcome`. It does not wait for the settlements. Their errors are logged, and a flush waits for them.
+  /// **Errors** invalid_argument if the loop has ended that job or taken another; the error that stopped the
+  /// worker.
+  Error complete(const LoopPtr& loop, const Delivery& first, Outcome outcome);
+  /// Releases a job that has not reached the program, together with its batch. False if the caller must do
+  /// so.
   bool give_back(const HeldPtr& job);
   /// Ends the loop's last job and its slot, and flushes.
   void end_loop(JobLoop& loop);
@@ -95,6 +103,8 @@ class LoopWorker final : public WorkerDriver {
     bool is_receiving = false;
     /// That receive has just ended.
     bool has_received = false;
+    /// It has found the queue empty, but the sends of other jobs may yet fill it.
+    bool awaits_sends = false;
     std::optional<Result<LoopJob>> result = {};
   };
   using TakerPtr = std::shared_ptr<Taker>;
@@ -107,6 +117,7 @@ class LoopWorker final : public WorkerDriver {
   void report(const Error& error) override;
 
   void serve(Taker& taker);
+  void hand_over(Taker& taker, const HeldPtr& job);
   bool is_working(const Held& job) const;
   void end_job_of(JobLoop& loop);
   bool is_flushing() const;

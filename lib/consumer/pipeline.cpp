@@ -34,13 +34,29 @@ Verdict final_verdict(const Verdict& pending) {
 
 /// A job that blocks the application's executor may block the node with it, which could then neither return a
 /// window nor extend its leases.
-WorkerOptions worker_options(const Queue& queue, const ConsumerOptions& options) {
+WorkerOptions worker_options(const Queue& queue, const ConsumerOptions& options,
+                             const HandlerRunner& runner) {
   const node::ExceptionGuard* const guard = Access::handle(queue)->node->core().environment().guard.get();
   const bool may_block_node = options.executor && guard != nullptr && guard->is_hosted();
+  std::optional<BatchLimits> batches;
+  // With invalid limits, the consumer does not start.
+  if (runner.takes_batch())
+    batches = batch_limits(options.batch_size, options.batch_wait).value_or(BatchLimits());
   return {.prefetch = may_block_node ? options.prefetch.value_or(0) : options.prefetch,
           .visibility_timeout = options.visibility_timeout,
           .extend = options.extend,
-          .isolate_last_attempts = options.isolate_last_attempts};
+          .isolate_last_attempts = options.isolate_last_attempts,
+          .batches = batches};
+}
+
+void run_handler(HandlerRunner& runner, const Held& first, HandlerRunner::Finish finish) {
+  if (first.companions.empty())
+    return runner.run({&first.delivery, 1}, first.stop.get_token(), std::move(finish));
+  std::vector<Delivery> batch;
+  batch.reserve(1 + first.companions.size());
+  batch.push_back(first.delivery);
+  for (const HeldPtr& job : first.companions) batch.push_back(job->delivery);
+  runner.run(batch, first.stop.get_token(), std::move(finish));
 }
 
 }  // namespace
@@ -70,8 +86,8 @@ class ConsumerPipeline::CoroutineCall {
 
 ConsumerPipeline::ConsumerPipeline(const Queue& queue, PipelineDependencies dependencies,
                                    std::shared_ptr<HandlerRunner> runner)
-    : WorkerDriver(queue, worker_options(queue, dependencies.options), dependencies.options.concurrency,
-                   runner->takes_token() || dependencies.host != nullptr),
+    : WorkerDriver(queue, worker_options(queue, dependencies.options, *runner),
+                   dependencies.options.concurrency, runner->takes_token() || dependencies.host != nullptr),
       with_(std::move(dependencies)),
       runner_(std::move(runner)) {}
 
@@ -83,6 +99,11 @@ void ConsumerPipeline::start() {
 
 void ConsumerPipeline::advance(Lock& lock) {
   if (progress().is_stopping) return advance_stop(lock);
+  if (takes_batches()) {
+    set_handlers(with_.options.concurrency);
+    drop_surplus();
+    collect_batch();
+  }
   const std::size_t tasks = std::max(startable(), scheduled_) - scheduled_;
   scheduled_ += tasks;
   PEERQ_ASSERT(scheduled_ <= with_.options.concurrency);
@@ -110,7 +131,9 @@ void ConsumerPipeline::post_handler_task() {
   const std::size_t receives_max =
       node().core().standing_receives() + (order().ready() <= scheduled_ ? progress().leaving : 0);
   if (is_paused_ || intake().receives() >= receives_max) return std::nullopt;
-  return begin_receive(ReceiveFor::handlers, receives_max - intake().receives());
+  auto plan = begin_receive(ReceiveFor::handlers, receives_max - intake().receives());
+  if (plan) limit_wait(*plan);
+  return plan;
 }
 
 void ConsumerPipeline::note_receive(Lock& lock, const PlannedReceive& plan,
@@ -187,6 +210,7 @@ void ConsumerPipeline::run_next() {
     if (held == nullptr) return advance(lock);
     PEERQ_ASSERT(runner_ != nullptr);
     runner = runner_;
+    if (takes_batches()) advance(lock);
   });
   if (held == nullptr) return;
   warn_if_job_may_crash(queue(), held->delivery);
@@ -200,9 +224,10 @@ void ConsumerPipeline::run_function(std::shared_ptr<HandlerRunner> runner, const
   Verdict verdict;
   try {
     const auto& job = Access::state(held->delivery);
-    const BackPressureScope recording(std::shared_ptr<BackPressureRecord>(job, &job->back_pressure));
-    runner->run({&held->delivery, 1}, held->stop.get_token(),
-                [&verdict](Verdict&& given) { verdict = std::move(given); });
+    // In a batch, any job might be the cause of a refusal.
+    const BackPressureScope recording(
+        held->companions.empty() ? std::shared_ptr<BackPressureRecord>(job, &job->back_pressure) : nullptr);
+    run_handler(*runner, *held, [&verdict](Verdict&& given) { verdict = std::move(given); });
   } catch (...) {
     verdict.exception = std::current_exception();
   }
@@ -216,8 +241,7 @@ void ConsumerPipeline::run_coroutine(std::shared_ptr<HandlerRunner> runner, cons
   if (call == nullptr) return finished(held, {.outcome = peerq::release}, runner);
   const UserCode scope(with_.key, UserCode::Kind::other);
   try {
-    runner->run({&held->delivery, 1}, held->stop.get_token(),
-                [call](const Verdict& verdict) { call->finish(verdict); });
+    run_handler(*runner, *held, [call](const Verdict& verdict) { call->finish(verdict); });
   } catch (...) {
     call->finish({.exception = std::current_exception()});
   }
@@ -270,22 +294,27 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict,
     end.was_told_to_stop = progress().is_stopping && !held->lost && runner->takes_token();
   }
   Decision decision{.outcome = peerq::release, .own = OwnSettlement::none};
-  contain([&] { decision = decide(held->delivery, verdict, end); });
+  DecidedJobs decided;
+  contain([&] {
+    if (held->companions.empty() && !has_sends(verdict)) {
+      decision = decide(held->delivery, verdict, end);
+    } else {
+      decided = decide_all(held, verdict, end);
+    }
+  });
   // An idle thread of the consumer's own runs the commit, which saves two thread switches.
   const bool may_commit = !with_.options.executor && with_.host == nullptr;
   contain([&] {
     Lock lock(mutex());
     if (with_.host == nullptr && runner_ != nullptr) runner.reset();  // never the last reference
-    ++statistics_.handled;
-    if (decision.failed) ++statistics_.failed;
+    if (!decided.empty()) return finish_all(std::move(lock), std::move(decided), may_commit);
     finish(std::move(lock), held, decision, {}, may_commit);
   });
 }
 
 ConsumerStatistics ConsumerPipeline::statistics() const {
   const std::lock_guard lock(mutex());
-  return {
-      .handled = statistics_.handled, .failed = statistics_.failed, .leases_lost = progress().leases_lost};
+  return {.handled = progress().handled, .failed = progress().failed, .leases_lost = progress().leases_lost};
 }
 
 Result<void> ConsumerPipeline::status() const {

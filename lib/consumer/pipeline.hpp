@@ -146,7 +146,6 @@ class ConsumerPipeline final : public WorkerDriver {
   /// The timer that calls `abandon_requests` has been set.
   bool has_request_timer_ = false;
   std::vector<Task> when_idle_;
-  ConsumerStatistics statistics_;
 };
 
 }  // namespace peerq::detail

@@ -83,7 +83,7 @@ void ConsumerPipeline::stop_after_failure() {
 }
 
 /// The messages that are being handled.
-ConsumerPipeline::HeldList ConsumerPipeline::running() const {
+HeldList ConsumerPipeline::running() const {
   const std::lock_guard lock(mutex());
   HeldList out;
   std::ranges::copy_if(held(), std::back_inserter(out), &Held::is_running);
@@ -94,6 +94,9 @@ std::string ConsumerPipeline::describe_running() const {
   const HeldList messages = running();
   if (messages.empty()) return {};
   const std::string id = to_string(messages.front()->delivery.id());
+  if (takes_batches())
+    return fmt::format("queue {}: the handler of a batch with message {} is still running", queue().name(),
+                       id);
   return messages.size() == 1
              ? fmt::format("queue {}: the handler of message {} is still running", queue().name(), id)
              : fmt::format("queue {}: {} handlers are still running, one for message {}", queue().name(),

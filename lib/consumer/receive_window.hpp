@@ -4,12 +4,14 @@
 //
 // Receiving ahead saves commits, but no other worker can take those messages, and a crash costs each of them
 // an attempt. So the *window* is only as wide as the handlers get through in two commits, and it closes at
-// any sign of a slow job or a crash. An explicit `prefetch` fixes its size instead.
+// any sign of a slow job or a crash. An explicit `prefetch` fixes its size instead. It grows and shrinks by
+// whole batches, which for most workers have one job.
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 
@@ -31,8 +33,9 @@ struct AheadTerms {
 /// **Thread** one at a time.
 class ReceiveWindow {
  public:
-  /// The longest wait of a message for a handler, and of a delete for its batch.
-  static constexpr Milliseconds hold_max{10};
+  /// The bounds of `hold`.
+  static constexpr Milliseconds hold_min{10};
+  static constexpr Milliseconds hold_max{200};
   /// The longest wait of a message that came with the delete of a loop.
   static constexpr Milliseconds loop_hold_max{50};
   /// This much time without a message closes the window, so that the next burst goes to other workers too.
@@ -41,20 +44,25 @@ class ReceiveWindow {
   /// Half of what a receive may return, which leaves room for the messages of free handlers.
   static constexpr std::size_t bytes_max = limits::receive_bytes_default / 2;
 
-  ReceiveWindow(const Queue& queue, std::optional<std::uint32_t> prefetch);
+  ReceiveWindow(const Queue& queue, std::optional<std::uint32_t> prefetch, std::size_t batch_size = 1);
+
+  std::size_t batch_size() const noexcept { return batch_size_; }
+  /// The longest wait of a message for a handler, and of a delete for its batch. It follows the round trip of
+  /// a commit.
+  std::chrono::nanoseconds hold() const noexcept { return hold_; }
 
   /// Whether the size follows the jobs. Only then does a message have `AheadTerms`.
-  bool adapts() const noexcept { return !prefetch_ && keeps_no_order_; }
+  bool adapts() const noexcept { return !prefetch_ && !replaces_messages_; }
   /// How many messages may wait for a handler or be requested for that.
   std::size_t size() const noexcept {
     if (is_suspended_) return 0;
     if (prefetch_) return *prefetch_;
-    return may_grow_ ? grown_ : 0;
+    return may_grow_ ? grown_ * batch_size_ : 0;
   }
   /// How many of those that are already held or requested may stay. It falls only in `note_receive`.
   std::size_t tolerated() const noexcept {
     if (is_suspended_) return 0;
-    return prefetch_.value_or(keeps_no_order_ ? size_max : 0);
+    return prefetch_.value_or(replaces_messages_ ? 0 : size_max + 2 * (batch_size_ - 1));
   }
 
   // Receiving
@@ -68,6 +76,8 @@ class ReceiveWindow {
   /// `holds_risk`: an earlier message that `is_at_risk` is not settled yet.
   void note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk,
                     SteadyTime now) noexcept;
+  /// In place of that: it has brought nothing, but the worker still has jobs.
+  void note_shortage() noexcept { was_full_ = false; }
   /// Such a message may be crashing its process, or would not survive another's crash. It suspends the
   /// window, until an ordinary message arrives after it is settled.
   bool is_at_risk(const Delivery& delivery) const noexcept;
@@ -75,9 +85,22 @@ class ReceiveWindow {
   /// Whether a loop that waits for each delete may lease one message with it, and hold that without an
   /// extension until the loop comes back.
   bool may_receive_with_delete(const Delivery& deleted, SteadyTime now) const noexcept;
-  /// Whether the queue serves groups or levels in turn (S26, S29). A lease spends a turn, which an unseen
-  /// return does not give back, so the window then stays closed.
-  bool takes_turns() const noexcept { return known_.has_weights || turns_left_ > 0; }
+
+  // Turns. A lease spends the turn of its group or level (S26, S29). An unseen return gives a group's turn
+  // back, and a FIFO queue delivers one message of each group, but only if the receive has asked for that and
+  // all peers know how.
+
+  /// Whether a message that returns unseen may have spent a turn for good.
+  bool loses_turns() const noexcept {
+    return known_.has_weights || (turns_left_ > 0 && keeps_turns_ != true);
+  }
+  /// Whether a receive should ask although the window is closed, because it could open if turns were kept.
+  /// `is_for_loop`: the next message may be received with a delete.
+  bool asks_for_turns(bool is_for_loop) const noexcept;
+  /// False if the last receive that asked was served by the old rules.
+  bool may_keep_turns() const noexcept { return keeps_turns_ != false; }
+  /// For the messages of a receive that has asked, before `note_receive`.
+  void note_turns(std::span<const Delivery> arrived) noexcept;
 
   // Handling
 
@@ -94,6 +117,14 @@ class ReceiveWindow {
   /// A job's *turn* begins when a handler could take it, so it includes the delay of an executor.
   SteadyTime begin_turn(SteadyTime arrived_at) const noexcept { return std::max(arrived_at, last_turn_end_); }
   void end_turn(SteadyTime began, SteadyTime now) noexcept;
+  /// The job has failed or lost its lease, so its attempt did not end in a crash.
+  void note_failure(const Delivery& delivery) noexcept;
+  /// Whether the message's previous attempt was such a job.
+  bool follows_own_failure(const Delivery& delivery) const noexcept;
+  /// The worker no longer holds the message.
+  void forget(const Delivery& delivery) noexcept;
+  /// A job has returned these sends. They overtake the window at once, although they commit later.
+  void note_sends(const Transaction& sends) noexcept;
   /// The next job has had to wait for deletes until `now`, which is no part of its turn.
   void note_stall(SteadyTime now) noexcept { last_turn_end_ = std::max(last_turn_end_, now); }
 
@@ -101,7 +132,7 @@ class ReceiveWindow {
 
   /// Call it after `end_turn`.
   bool may_delay_delete(const Delivery& delivery) const noexcept;
-  /// Whether the unsent deletes must go now. They also go with each receive, and after `hold_max`.
+  /// Whether the unsent deletes must go now. They also go with each receive, and after `hold`.
   bool are_deletes_due(std::size_t unsent, std::size_t waiting) const noexcept {
     return waiting == 0 || unsent >= size();
   }
@@ -122,13 +153,15 @@ class ReceiveWindow {
   }
 
  private:
+  static constexpr std::size_t unlimited = ~std::size_t{0};
+
   struct KnownOptions {
     /// When their read began, unless none has ended.
     std::optional<SteadyTime> as_of = {};
     std::uint32_t max_receives = 0;
     bool has_weights = false;
-    /// A release refunds no token of a rate (S30).
-    bool has_rate = false;
+    /// A release refunds no token of a rate (S30), so the window holds only what is refilled in `hold_min`.
+    std::size_t tokens = unlimited;
     bool limits_in_flight = false;
     /// A message holds its room until it is deleted.
     bool is_bounded = false;
@@ -138,14 +171,16 @@ class ReceiveWindow {
   };
 
   void review_queue() noexcept;
+  void start_over() noexcept;
   void note_group(const DeliveryState& message) noexcept;
   std::size_t growth_limit() const noexcept;
 
   const HandlePointer queue_;
   Overtakes& overtakes_;
   const std::optional<std::uint32_t> prefetch_;
-  /// Neither a FIFO group nor a unique key makes one message depend on the lease of another.
-  const bool keeps_no_order_;
+  const std::size_t batch_size_;
+  /// Under `keep_last`, a leased message can no longer be replaced by a newer one.
+  const bool replaces_messages_;
 
   KnownOptions known_;
   std::optional<SteadyTime> read_at_;
@@ -162,12 +197,21 @@ class ReceiveWindow {
   /// lowest level at which groups have changed. Messages of higher levels show nothing.
   std::size_t turns_left_ = 0;
   std::uint8_t turns_level_ = 0;
+  /// As of the last receive that asked for it.
+  std::optional<bool> keeps_turns_;
+  /// For a message that has failed in this worker, the number of that attempt.
+  std::map<MessageId, std::uint32_t> failed_here_;
 
   // What follows from the fields above, which every job asks.
   bool suits_queue_ = false;
   bool may_grow_ = false;
 
+  /// In batches.
   std::size_t grown_ = 0;
+  /// The quick turns since the window last closed. It reopens at half as many, which is `earned_`, so a cause
+  /// that lasts wastes at most one lease for two jobs.
+  std::size_t served_ = 0;
+  std::size_t earned_ = 0;
   Overtakes::Mark last_mark_ = 0;
   /// The receives up to this one began before the window last closed.
   Overtakes::Mark closed_mark_ = 0;
@@ -176,6 +220,9 @@ class ReceiveWindow {
   /// Moving averages: the time from one job's end to the next, without idle time; and that of a commit.
   std::optional<std::chrono::nanoseconds> pace_;
   std::chrono::nanoseconds commit_time_{0};
+  /// It falls to any shorter commit at once, and rises slowly, so that a stall does not lengthen `hold_`.
+  std::chrono::nanoseconds round_trip_{0};
+  std::chrono::nanoseconds hold_ = hold_min;
 };
 
 }  // namespace peerq::detail

@@ -9,6 +9,7 @@
 
 #include "api/queue/settle.hpp"
 #include "consumer/failed_jobs.hpp"
+#include "peerq/base/assert.hpp"
 
 namespace peerq::detail {
 
@@ -62,9 +63,7 @@ MessageFate fate_of_missing(const Delivery& delivery) {
 
 auto on_deleted(const Delivery& delivery, SettlementAnswer answer) {
   return [delivery, answer = std::move(answer)](const Result<Deleted>& result) mutable {
-    if (!result) return answer({.error = result.error()});
-    if (result->group_parked) return answer({MessageFate::returned});
-    answer({result->already_gone ? fate_of_missing(delivery) : MessageFate::removed});
+    answer({fate_of_delete(delivery, result), result.error()});
   };
 }
 
@@ -92,7 +91,9 @@ auto on_rejected(const Delivery& delivery, const std::string& reason, Settlement
 
 void apply_outcome(const Queue& queue, const Delivery& delivery, const Decision& decision,
                    SettlementAnswer answer) {
+  if (decision.runs_singly) return answer({.runs_singly = true});
   const Outcome& outcome = decision.outcome;
+  PEERQ_ASSERT(outcome.sends == nullptr);
   constexpr RunOn where = RunOn::any_thread;
   switch (outcome.kind) {
     case Outcome::Kind::done:
@@ -152,7 +153,31 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerE
   if (decision.outcome.kind == Outcome::Kind::done && decision.own >= OwnSettlement::reject) {
     decision.outcome = retry("the handler's nack, release or reject did not take effect");
   }
+  if (decision.outcome.sends == nullptr) return decision;
+  const bool is_unsettled = decision.own != OwnSettlement::erase && decision.own < OwnSettlement::reject &&
+                            !Access::state(delivery)->settled_as.load();
+  if (is_unsettled && has_sends(verdict)) {
+    decision.own = OwnSettlement::none;  // the transaction checks the lease
+  } else {
+    decision.outcome.sends = nullptr;
+  }
   return decision;
+}
+
+Decision decide_in_batch(const Delivery& delivery, const Verdict& verdict, const HandlerEnd& end) {
+  // The sends may include those of the cancelled job, so their transaction must fail.
+  if (was_cancelled(delivery) && has_sends(verdict)) return {.outcome = *verdict.outcome};
+  Decision decision = decide(delivery, verdict, end);
+  const bool is_to_blame =
+      end.interruption == Interruption::lease_lost || decision.own >= OwnSettlement::reject;
+  if (!is_failure(decision.outcome) || decision.is_held_back || is_to_blame) return decision;
+  return {.outcome = release, .own = decision.own, .runs_singly = true};
+}
+
+MessageFate fate_of_delete(const Delivery& delivery, const Result<Deleted>& result) {
+  if (!result) return MessageFate::unknown;
+  if (result->group_parked) return MessageFate::returned;
+  return result->already_gone ? fate_of_missing(delivery) : MessageFate::removed;
 }
 
 void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
@@ -166,7 +191,7 @@ void apply_decision(const Queue& queue, const Delivery& delivery, const Decision
     const errc code = live.error().code;
     // The handler only read the receipt, and the lease ran out by itself.
     const bool has_lapsed = code == errc::lease_expired && decision.own == OwnSettlement::receipt &&
-                            delivery.lease_left() <= Milliseconds(0);
+                            !decision.runs_singly && delivery.lease_left() <= Milliseconds(0);
     if (live || has_lapsed) return apply_outcome(queue, delivery, decision, std::move(answer));
     if (code == errc::message_not_found && is_removal(decision.own))
       return answer({fate_of_missing(delivery)});

@@ -24,11 +24,20 @@ struct Decision {
   bool failed = false;
   /// The outcome is a retry that uses no attempt; see `JobEnd::held_back`.
   bool is_held_back = false;
+  /// Its batch has failed, so it stays with the worker instead of being settled.
+  bool runs_singly = false;
 };
 
 /// The outcome is `done` only if the handler succeeded and did not try to keep the message, or if the
-/// message was cancelled (S98).
+/// message was cancelled (S98). It keeps its sends only if they can commit with the message's delete.
 Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerEnd& end);
+/// The same for one of several jobs, whose batch has this verdict.
+Decision decide_in_batch(const Delivery& delivery, const Verdict& verdict, const HandlerEnd& end);
+
+inline bool has_sends(const Verdict& verdict) noexcept {
+  const std::optional<Outcome>& outcome = verdict.outcome;
+  return outcome && outcome->kind == Outcome::Kind::done && outcome->sends && outcome->sends->size() > 0;
+}
 
 /// Whether the decision is carried out by one request that takes the message out of its queue.
 inline bool removes_message(const Decision& decision) noexcept {
@@ -39,9 +48,13 @@ inline bool removes_message(const Decision& decision) noexcept {
 struct Settlement {
   MessageFate fate = MessageFate::unknown;
   Error error = {};
+  /// The decision was `runs_singly`, and the message is still leased.
+  bool runs_singly = false;
 };
 
-/// Does not block. Calls `answer` once, on any thread.
+MessageFate fate_of_delete(const Delivery& delivery, const Result<Deleted>& result);
+
+/// Requires that the decision has no sends. Does not block. Calls `answer` once, on any thread.
 void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
                     UniqueFunction<void(const Settlement&)> answer);
 

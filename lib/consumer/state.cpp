@@ -33,6 +33,10 @@ Error check_consumer(const Queue& queue, const ConsumerOptions& options, const H
   if (options.prefetch && *options.prefetch > limits::receive_messages_max) {
     return engine::out_of_range("`prefetch`", *options.prefetch, 0, 1000);
   }
+  if (!runner.takes_batch() && (options.batch_size || options.batch_wait))
+    return {errc::invalid_argument, "`batch_size` and `batch_wait` are only for consume_batches"};
+  if (const auto batches = batch_limits(options.batch_size, options.batch_wait); !batches)
+    return batches.error();
   if (options.executor_kind && !options.executor)
     return {errc::invalid_argument, "`executor_kind` is set, but `executor` is not"};
   if (options.executor && !options.executor_kind && runner.returns_future()) {

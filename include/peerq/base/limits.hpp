@@ -152,6 +152,8 @@ inline constexpr std::chrono::milliseconds timeout_min = 1ms;
 /// How long the running jobs of a stopping consumer or worker may take by default. Kubernetes kills a process
 /// 30 s after SIGTERM, and the messages must be released before that.
 inline constexpr std::chrono::milliseconds stop_grace_default = 25s;
+/// The longest wait of a handler of batches for more jobs.
+inline constexpr std::chrono::milliseconds batch_wait_max = 1h;
 /// How long a worker that is stopping waits for a settlement, before it leaves the message to its lease.
 /// It is long enough for an election, and leaves the close a second of the 3 s that S93 allows.
 inline constexpr std::chrono::milliseconds settlement_patience = 2s;

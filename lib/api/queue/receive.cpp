@@ -193,8 +193,8 @@ void receive_later(const HandlePointer& queue, const ReceiveOptions& options,
 
 }  // namespace
 
-void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, bool may_wait_longer,
-                          const std::stop_token& second_stop, ConsumerAnswer answer) {
+void receive_for_consumer(const Queue& queue, const WorkerReceive& receive, ConsumerAnswer answer) {
+  const auto& [options, may_wait_longer, is_for_window, second_stop] = receive;
   const HandlePointer& handle = Access::handle(queue);
   auto request = handle->node->request_pool().take<ReceiveRequest>();
   if (Error refusal = fill_receive(*handle, options, false, *request); refusal != errc::ok) {
@@ -204,6 +204,7 @@ void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, boo
     return handle->node->notify(std::move(refuse), RunOn::any_thread);
   }
   request->may_wait_longer = may_wait_longer;
+  request->is_for_window = is_for_window;
   auto ended = [handle, second_stop, on_stop = cancel_on_stop(handle->node, request, second_stop),
                 answer = std::move(answer)](ReceiveRequest& finished) mutable {
     on_stop.reset();

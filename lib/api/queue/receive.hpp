@@ -26,9 +26,19 @@ Result<std::vector<Delivery>> deliveries_of(node::ReceiveRequest& request,
 
 /// Gets the result of a receive, and whether its cause is `port::ErrorCause::corrupt_message`.
 using ConsumerAnswer = UniqueFunction<void(Result<std::vector<Delivery>>, bool)>;
+
+/// A receive with the options that only a worker has.
+struct WorkerReceive {
+  ReceiveOptions options;
+  /// An idle client may wait longer than `options.wait`.
+  bool may_wait_longer = false;
+  /// See `node::ReceiveRequest::is_for_window`.
+  bool is_for_window = false;
+  /// It cancels the receive, as `options.stop` does.
+  std::stop_token second_stop = {};
+};
+
 /// Like `Queue::receive_async` with `RunOn::any_thread`.
-/// With `may_wait_longer`, an idle client may wait longer than `options.wait`. `second_stop` cancels it too.
-void receive_for_consumer(const Queue& queue, const ReceiveOptions& options, bool may_wait_longer,
-                          const std::stop_token& second_stop, ConsumerAnswer answer);
+void receive_for_consumer(const Queue& queue, const WorkerReceive& receive, ConsumerAnswer answer);
 
 }  // namespace peerq::detail

@@ -3,6 +3,8 @@
 // A transaction waits for room at the leader (S112). It is submitted again if it comes back early,
 // because something that does not wait, such as a redrive, has taken its room.
 
+#include "api/queue/transact.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -93,6 +95,7 @@ Result<std::size_t> part_of(const NodeState& node, const HandlePointer& queue, B
   auto& part = parts.emplace_back();
   part.queue = queue->id;
   part.name = queue->name;
+  part.is_topic = queue->is_topic;
   made.queues.push_back(queue);
   return parts.size() - 1;
 }
@@ -273,12 +276,14 @@ struct TransactionCall {
   UniqueFunction<void(Result<Sents>)> answer;
   RunOn where;
   SharedBackPressure callers_record;
+  bool is_of_consumer = false;
 };
 
 void submit_transaction(const std::shared_ptr<TransactionCall>& call, const Transaction& transaction) {
   auto made = make(*call->node, transaction, call->options, call->callers_record);
   if (!made) return call->node->respond(std::move(call->answer), std::move(made).error(), call->where);
   auto request = std::move(made->request);
+  request->is_of_consumer = call->is_of_consumer;
   auto ended = [call, built = std::move(*made)](const TransactRequest& finished) {
     NodeState& state = *call->node;
     const auto timeout = resubmission_timeout(state, finished, call->options);
@@ -318,6 +323,16 @@ detail::BackPressureScope::~BackPressureScope() {
 
 SharedBackPressure detail::BackPressureScope::current() noexcept {
   return innermost_back_pressure_scope != nullptr ? innermost_back_pressure_scope->record_ : nullptr;
+}
+
+void detail::transact_for_consumer(const Queue& queue, const Transaction& transaction,
+                                   TransactOptions options, UniqueFunction<void(Result<Sents>)> answer) {
+  const QueueHandle& handle = *Access::handle(queue);
+  options.timeout = options.timeout.value_or(handle.timeout);
+  TransactionCall call{handle.node,          {}, options, std::move(answer), RunOn::any_thread, {},
+                       handle.is_of_consumer};
+  if (options.wait_for_room) call.transaction = transaction;
+  submit_transaction(std::make_shared<TransactionCall>(std::move(call)), transaction);
 }
 
 Result<Sents> QueueService::transact(const Transaction& transaction, const TransactOptions& options) {

@@ -96,7 +96,7 @@ Lease::Lease(Delivery delivery, std::shared_ptr<detail::LeaseKeeper> keeper)
 }
 
 void Lease::stop_keeping() const {
-  if (keeper_ != nullptr) keeper_->forget(held_);
+  if (keeper_ != nullptr) keeper_->forget_unless_taken_over(held_, takeovers_);
 }
 
 Queue queue_of(const Delivery& delivery) {

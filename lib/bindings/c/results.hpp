@@ -21,6 +21,7 @@ class Lease {
       : delivery_(job.held->delivery),
         keeper_(job.worker->leases()),
         held_(std::move(job.held)),
+        takeovers_(held_->takeovers),
         worker_(std::move(job.worker)) {}
   Lease(Lease&&) noexcept = default;
   Lease& operator=(Lease&&) = delete;
@@ -35,6 +36,7 @@ class Lease {
   Delivery delivery_;
   std::shared_ptr<detail::LeaseKeeper> keeper_;
   detail::HeldPtr held_;
+  std::uint32_t takeovers_ = 0;
   /// Null unless it is the job of a loop.
   SharedWorker worker_;
 };
