@@ -25,6 +25,8 @@ using Names = peerq::TypedQueue<std::string, peerq::StringCodec>;
 using Name = const std::string&;
 template <class R> R handler(Job);
 template <class R> R typed_handler(Name);
+template <class R> R batch_handler(std::span<const peerq::Delivery>);
+using NameBatch = std::span<const peerq::TypedDelivery<std::string>>;
 enum CurlCode { curl_ok, curl_failed };
 enum class JobStatus { ok, failed };
 struct GrpcStatus { bool ok() const; std::string error_message() const; };
@@ -38,6 +40,7 @@ using Deferred = decltype(std::declval<asio::steady_timer&>().async_wait(asio::d
 
 RETURN_A_BOOL = "Return a bool such as `code == 0`"
 NEVER_RUNS = "returns work that would never run"
+SAY_HOW_IT_ENDED = "a handler of batches must say how its batch ended"
 GIVE_A_UNIT = "write peerq::RateLimit::per_second"
 
 # A compiler reports each type once, so no type is in two cases.
@@ -80,6 +83,9 @@ REFUSED = [
     ("auto c = Names(q).consume([](Name) { return [] {}; });", NEVER_RUNS),
     *((consumer_of(result), RETURN_A_BOOL) for result in PLAIN_VALUES),
     *((consumer_of(result), NEVER_RUNS) for result in UNSTARTED_WORK),
+    *((f"auto c = peerq::consume_batches(q, {{}}, batch_handler<{result}>);", SAY_HOW_IT_ENDED)
+      for result in ("void", "std::future<void>", "asio::awaitable<void>")),
+    ("auto c = Names(q).consume_batches({}, [](NameBatch) {});", SAY_HOW_IT_ENDED),
     ("peerq::QueueDeclaration d{.rate = {20}};", GIVE_A_UNIT),
     ("peerq::QueueOptions o{.group_rate = {0.5, 2}};", GIVE_A_UNIT),
     ('(void)q.send({"a", "b"});', "deleted"),
@@ -87,6 +93,7 @@ REFUSED = [
 # Each statement, and the constraint that its error must name.
 WRONG_PARAMETERS = [
     ("peerq::Consumer c(q, [](int) {});", "TakesDeliveryAndOptionalStopToken"),
+    ("auto c = peerq::consume_batches(q, {}, handler<bool>);", "TakesBatchAndOptionalStopToken"),
     ("auto c = Names(q).consume([](int) {});", "TakesValueAndOptionalDeliveryAndStopToken"),
     ("auto c = Names(q).consume({}, [](std::stop_token, Name) {});",
      "TakesValueAndOptionalDeliveryAndStopToken"),
@@ -95,6 +102,9 @@ ACCEPTED = [
     *map(consumer_of, VERDICTS),
     "auto c = Names(q).consume(typed_handler<GrpcStatus>);",
     "auto c = Names(q).consume(typed_handler<asio::awaitable<bool>>);",
+    "auto c = peerq::consume_batches(q, {.batch_wait = 1s}, batch_handler<asio::awaitable<bool>>);",
+    "auto c = Names(q).consume_batches({}, [](NameBatch, std::stop_token) { return peerq::done; });",
+    'peerq::Consumer c(q, [&](Job) { return peerq::done_and(peerq::Transaction().send(q, "")); });',
     "const peerq::ReceiveOptions o{.wait = 1s}; (void)peerq::async_receive(q, o);",
     "(void)peerq::QueueDeclaration{.rate = peerq::RateLimit::per_second(20), .group_rate = {.burst = 2}};",
     "(void)peerq::async_receive(q);",

@@ -7,6 +7,7 @@
 #include <numeric>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "consumer/receive_window.hpp"
@@ -118,14 +119,17 @@ TEST_CASE("S126 a slow executor counts as a slow job") {
 }
 
 TEST_CASE("S126 the window stays closed where a lease costs something, and with a prefetch of 0") {
-  const std::string kind =
-      GENERATE("fifo", "unique", "rate", "group rate", "in flight", "in flight per group", "short lease",
-               "one attempt", "two attempts", "prefetch", "ordinary");
+  const std::string kind = GENERATE("one FIFO group", "keep_last", "low rate", "group rate", "weights",
+                                    "in flight", "in flight per group", "short lease", "one attempt",
+                                    "two attempts", "prefetch", "ordinary", "keep_first", "high rate");
   CAPTURE(kind);
   QueueOptions options;
-  if (kind == "fifo") options.type = QueueType::fifo;
-  if (kind == "unique") options.deduplication_mode = DeduplicationMode::keep_first;
-  if (kind == "rate") options.rate = RateLimit::per_second(100'000);
+  if (kind == "one FIFO group") options.type = QueueType::fifo;
+  if (kind == "keep_first") options.deduplication_mode = DeduplicationMode::keep_first;
+  if (kind == "keep_last") options.deduplication_mode = DeduplicationMode::keep_last;
+  if (kind == "low rate") options.rate = RateLimit::per_second(99);
+  if (kind == "high rate") options.rate = RateLimit::per_second(100'000);
+  if (kind == "weights") options.priority_mode = PriorityMode::weighted;
   if (kind == "group rate") options.group_rate = RateLimit::per_second(100'000);
   if (kind == "in flight") options.max_in_flight = 500;
   if (kind == "in flight per group") options.max_in_flight_per_group = 500;
@@ -137,7 +141,43 @@ TEST_CASE("S126 the window stays closed where a lease costs something, and with 
   Consumer consumer = rig.consume([&](int) { leased_max = std::max(leased_max, rig.counts().in_flight); },
                                   {.prefetch = kind == "prefetch" ? std::optional(0U) : std::nullopt});
   REQUIRE(consumer.drain({.timeout = SimRig::patience}));
-  CHECK((leased_max > 1) == (kind == "ordinary"));
+  CHECK((leased_max > 1) == (kind == "ordinary" || kind == "keep_first" || kind == "high rate"));
+}
+
+TEST_CASE("S126 the window opens for groups, and holds one message of each FIFO group") {
+  const auto [type, groups, limit] =
+      GENERATE(table<QueueType, int, std::uint32_t>({{QueueType::standard, 40, 0},
+                                                     {QueueType::fifo, 40, 0},
+                                                     {QueueType::fifo, 40, 1},
+                                                     {QueueType::fifo, 4, 0}}));
+  CAPTURE(type, groups, limit);
+  Backlog rig(0, {.type = type, .max_in_flight_per_group = limit});
+  rig.disk().set_log_sync({10us, 10us});
+  std::vector<Message> messages;
+  for (const int number : numbers_below(400))
+    messages.push_back({std::to_string(number), {.group_id = std::to_string(number % groups)}});
+  REQUIRE(all_succeeded(rig.jobs.send_each(messages)));
+  std::uint64_t leased_max = 0;
+  std::map<int, int> started_of_group;
+  Consumer consumer = rig.consume([&](int number) {
+    CHECK(started_of_group[number % groups]++ == number / groups);
+    rig.look([&](const auto& now) { leased_max = std::max(leased_max, now.in_flight); });
+  });
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
+  CHECK(std::cmp_greater(leased_max, groups / 4));
+  if (type == QueueType::fifo) CHECK(std::cmp_less_equal(leased_max, groups));
+}
+
+TEST_CASE("S126 with a rate, the window holds at most the tokens of 10 ms") {
+  QueueOptions options{.rate = RateLimit::per_second(2'000)};
+  options.rate.burst = 500;
+  Backlog rig(500, options);
+  std::uint64_t ahead_max = 0;
+  Consumer consumer =
+      rig.consume([&](int) { ahead_max = std::max(ahead_max, rig.counts().received - rig.started.size()); });
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
+  CHECK(ahead_max > 1);
+  CHECK(ahead_max <= 20);
 }
 
 TEST_CASE("S126 a slow job after quick ones holds nothing up, and the order stays") {
@@ -186,6 +226,73 @@ TEST_CASE("S126 a window covers the commit of its refill, but its last job has t
   window.note_delete(commit);
   for (int job = 0; job < 20; ++job) window.end_turn(rig.now() + job * 1ms, rig.now() + (job + 1) * 1ms);
   CHECK(window.size() == size);
+}
+
+/// A window whose last receive was full, and whose commits take 1 ms.
+struct WindowAlone : Backlog {
+  explicit WindowAlone(const QueueOptions& options = {}, std::size_t batch_size = 1)
+      : Backlog(0, options), window(jobs, std::nullopt, batch_size) {
+    send_numbers(jobs, 1, 8, {.group_id = "group"});
+    const std::vector<Delivery> arrived = jobs.receive().value();
+    window.set_options(options);
+    window.note_turns(arrived);
+    window.note_receive(1, arrived, /*holds_risk=*/false, now());
+    window.note_delete(1ms);
+  }
+  std::size_t size_after_quick_turns(int turns) {
+    for (; turns > 0; --turns) window.end_turn(now(), now());
+    return window.size();
+  }
+
+  detail::ReceiveWindow window;
+};
+
+TEST_CASE("S126 the window reopens with half as many messages as it has served since it last closed") {
+  WindowAlone rig;
+  CHECK(rig.size_after_quick_turns(100) == 100);
+  rig.window.close();
+  CHECK(rig.window.size() == 0);
+  CHECK(rig.size_after_quick_turns(1) == 50);
+  rig.size_after_quick_turns(9);
+  rig.window.close();
+  CHECK(rig.size_after_quick_turns(1) == 5);
+}
+
+TEST_CASE("S126 the window holds at most 256 messages, or one batch") {
+  const auto [batch, size] =
+      GENERATE(table<std::size_t, std::size_t>({{1, 256}, {100, 200}, {1'000, 1'000}}));
+  CHECK(WindowAlone({}, batch).size_after_quick_turns(300) == size);
+}
+
+TEST_CASE("S126 the window of a FIFO queue stays closed if its receives are served by the rules of 0.6.0") {
+  CHECK(WindowAlone({.type = QueueType::fifo}).size_after_quick_turns(100) == 0);
+}
+
+TEST_CASE("S126 the hold time follows long round trips within its bounds, and falls at once") {
+  const auto [round_trip, least, most] = GENERATE(table<Milliseconds, Milliseconds, Milliseconds>(
+      {{1ms, 10ms, 10ms}, {20ms, 40ms, 60ms}, {5'000ms, 200ms, 200ms}}));
+  WindowAlone rig;
+  for (int commit = 0; commit < 100; ++commit) rig.window.note_delete(round_trip);
+  CHECK(rig.window.hold() >= least);
+  CHECK(rig.window.hold() <= most);
+  rig.window.note_delete(1ms);
+  CHECK(rig.window.hold() == 10ms);
+}
+
+TEST_CASE("S126 the window opens on a slow link") {
+  SimRig rig(two_processes);
+  send_numbers(rig.create("jobs"), 2'000);
+  const Queue queue = rig.client_queue("jobs");
+  rig.set_links({.delay = {10ms, 10ms}});
+  const SteadyTime began = rig.now();
+  std::vector<int> started;
+  const Consumer consumer(queue, [&](const Delivery& job) {
+    started.push_back(number_of(job));
+    rig.run_for(100us);
+  });
+  REQUIRE(rig.run_until([&] { return started.size() == 2'000; }));
+  CHECK(rig.now() - began < 60 * 20ms);
+  CHECK(started == numbers_below(2'000));
 }
 
 TEST_CASE("S126 a fixed window keeps its messages behind a slow job, but not its deletes") {
@@ -245,6 +352,29 @@ TEST_CASE("S126 a send that is not more urgent leaves the window open") {
   rig.run_until_started(1'000);
   CHECK(leased_max > 16);
   CHECK(rig.counts().received == 1'000);
+}
+
+TEST_CASE("S126 under keep_first, any send of the same process closes the window") {
+  const auto mode = GENERATE(DeduplicationMode::window, DeduplicationMode::keep_first);
+  Backlog rig(500, {.deduplication_mode = mode});
+  rig.disk().set_log_sync({10us, 10us});
+  Consumer consumer = rig.consume([&](int number) {
+    if (number == 250 || number == 251) rig.jobs.send("-1").value();
+  });
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
+  CHECK((rig.counts().received > 502) == (mode == DeduplicationMode::keep_first));
+}
+
+TEST_CASE("S126 an urgent send that a handler returns is the next job") {
+  Backlog rig(503);
+  Consumer consumer(rig.jobs, [&](const Delivery& job) {
+    rig.started.push_back(number_of(job));
+    return number_of(job) == 500 ? done_and(Transaction().send(rig.jobs, "-1", {.priority = 5})) : done;
+  });
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
+  std::vector<int> expected = numbers_below(501);
+  expected.insert(expected.end(), {-1, 501, 502});
+  CHECK(rig.started == expected);
 }
 
 TEST_CASE("S126 another process's purge acts within 10 ms") {
@@ -433,6 +563,41 @@ TEST_CASE("S126 a redelivered job runs with nothing else leased, and its delete 
   CHECK(during->received > position + 1);
   CHECK(during->in_flight == 1);
   CHECK(after->deleted == position);
+}
+
+TEST_CASE(
+    "S126 the retry of the worker's own failure leaves the window open, if two more attempts are left") {
+  const std::uint32_t max_receives = GENERATE(0U, 3U, 4U);
+  CAPTURE(max_receives);
+  Backlog rig(2'000, {.max_receives = max_receives});
+  std::uint64_t leased = 0;
+  Consumer consumer(rig.jobs, [&](const Delivery& job) {
+    if (number_of(job) != 300) return done;
+    if (job.receive_count() == 1) return retry_in(0ms);
+    leased = rig.counts().in_flight;
+    return done;
+  });
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
+  CHECK(leased > 0);
+  CHECK((leased == 1) == (max_receives == 3));
+}
+
+TEST_CASE("S126 the nack that a handler returns waits like a delete, and a stop sends it") {
+  const bool stops = GENERATE(false, true);
+  Backlog rig(1'000);
+  std::optional<Consumer> consumer;
+  consumer.emplace(rig.jobs, [&](const Delivery& job) {
+    rig.started.push_back(number_of(job));
+    if (number_of(job) == 599) return retry_in(1h);
+    if (number_of(job) != 600) return done;
+    if (stops) consumer->stop_async(1s, [](const Result<void>&) {});
+    rig.run_for(4ms);
+    CHECK(rig.counts().delayed == (stops ? 1 : 0));
+    rig.run_for(10ms);
+    CHECK(rig.counts().delayed == 1);
+    return done;
+  });
+  rig.run_until_started(601);
 }
 
 TEST_CASE("S126 jobs that a full queue holds back close the window") {

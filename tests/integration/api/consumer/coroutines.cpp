@@ -12,6 +12,8 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
+#include <string>
 #include <thread>
 
 #include "integration/support/opened.hpp"
@@ -29,6 +31,29 @@ namespace asio = boost::asio;
 asio::awaitable<void> suspend_for(Milliseconds time) {
   asio::steady_timer timer(co_await asio::this_coro::executor, time);
   co_await timer.async_wait(asio::use_awaitable);
+}
+
+TEST_CASE("S127 S128 a coroutine returns sends, and keeps its batch while it is suspended",
+          "[api][consumer][asio]") {
+  Opened opened;
+  const Queue jobs = opened.create("jobs");
+  const Queue rows = opened.create("rows", {.max_messages = 3, .overflow = Overflow::block});
+  const Queue results = opened.create("results");
+  for (const char* body : {"a", "b", "c", "d", "e"}) REQUIRE(jobs.send(body));
+  Consumer first(jobs, [&](const Delivery& job) -> asio::awaitable<Outcome> {
+    co_await suspend_for(1ms);
+    co_return done_and(Transaction().send(rows, std::string(job.body())));
+  });
+  const auto join_rows = [&](std::span<const Delivery> batch) -> asio::awaitable<Outcome> {
+    co_await suspend_for(1ms);
+    std::string joined;
+    for (const Delivery& row : batch) joined += row.body();
+    co_return done_and(Transaction().send(results, joined));
+  };
+  const Consumer second = consume_batches(rows, {.batch_size = 2, .batch_wait = 1h}, join_rows);
+  REQUIRE(first.drain({.timeout = wait_limit}));
+  for (const char* joined : {"ab", "cd"})
+    CHECK(results.receive({.wait = wait_limit}).value().at(0).body() == joined);
 }
 
 TEST_CASE("a coroutine handler is run and awaited", "[api][consumer][asio][ways]") {

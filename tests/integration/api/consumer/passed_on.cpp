@@ -69,6 +69,13 @@ TEST_CASE_METHOD(PassedOnJobs, "S61 a consumer's delete does not overtake the se
     const Consumer consumer(source, {.prefetch = 50}, handler);
     CHECK(most_missing() == 0);
   }
+  SECTION("if the handler returns another send, so that the delete is part of a transaction (S127)") {
+    const Consumer consumer(source, {.concurrency = 4}, [this](const Delivery&) {
+      pass_on();
+      return done_and(Transaction().send(light, "passed on"));
+    });
+    CHECK(most_missing() == 0);
+  }
   SECTION("on an executor") {
     const auto executor = [this](Task task) { boost::asio::post(pool, std::move(task)); };
     const Consumer consumer(source, {.concurrency = 32, .executor = executor}, handler);
