@@ -3,7 +3,7 @@
 # A step whose name ends in _dir repeats another one with --dir instead of a server.
 # steps: sending send_options pipes slow_readers failed_output browsing browsing_dir settling settling_dir
 # steps: groups groups_dir schedules schedules_dir redrive redrive_dir accounts accounts_dir confirmation
-# steps: access_keys access_keys_dir parked_groups
+# steps: access_keys access_keys_dir parked_groups large_batches small_queues
 . "$(dirname "$0")/common.sh"
 
 directory=
@@ -55,6 +55,68 @@ sending() {
   expect 0 'updated' peerq queue update q --max-message-size 1KB
   expect 1 'sent 2, then message 2 failed (the others up to message 3 were sent)' \
     peerq send q a "$(printf '%2000s' x)" c
+}
+
+# within_entries LIMIT COMMAND...: the command adds at most that many entries to the log.
+within_entries() {
+  limit=$1
+  shift
+  before=$(last_entry)
+  "$@" >output
+  added=$(($(last_entry) - before))
+  [ "$added" -le "$limit" ] || fail "$added entries, more than $limit, for $1 $2"
+}
+last_entry() { peerq peek q --stale | sed -n 's/^as of entry //p'; }
+
+large_batches() {
+  start
+  # A read of 64 KiB ends within a batch, and does not end that batch.
+  seq -f %0999.0f 3000 >lines
+  within_entries 10 peerq send q <lines
+  within_entries 30 peerq receive q -n 3000
+  cmp output lines
+  peerq topic create t >/dev/null
+  peerq topic subscribe t q >/dev/null
+  seq 3000 >lines
+  within_entries 10 peerq publish t <lines
+
+  receipts=$(peerq --json receive q -n 1100 --keep --visibility-timeout 1h | field receipt)
+  within_entries 10 peerq extend q $receipts --for 2h
+  same "$(cat output)" 'extended 1100'
+  within_entries 10 peerq cancel q $(peerq --json list q --state ready | field id)
+  same "$(cat output)" 'cancelled 1900'
+  first=$(echo "$receipts" | head -1)
+  within_entries 10 expect 1 '1 of 1102 failed (position 1102), deleted 1100, 1 already gone' \
+    peerq delete q $first $receipts mistyped
+
+  peerq queue update q --max-message-size 1KB >/dev/null
+  { seq 1500 && printf '%2000s\n' x && seq 1000; } >lines
+  expect 1 'sent 1999, then line 1501 failed (the others up to line 2000 were sent)' \
+    sh -c "'$tool' send q <lines"
+  printf 'a\nb\nc\rd' >lines
+  expect 2 'sent 2, then .* line 3 has a carriage return' sh -c "'$tool' send q <lines"
+  peerq queue purge q >/dev/null
+  # The producer writes its second line only when the first has arrived.
+  { echo a && soon 0 '^a$' peerq receive q && echo b; } | peerq send q >sent
+  same "$(cat sent)" 'sent 2'
+}
+
+# A batch must fit into a `block` queue as a whole.
+small_queues() {
+  start --overflow block --max-messages 1 --max-message-size 1KB
+  seq -f %020.0f 1200 >lines
+  for limits in '--max-messages 500' '--max-messages 40' '--max-messages none --max-bytes 1KB'; do
+    peerq queue update q $limits >/dev/null
+    "$tool" receive q -n 1200 --wait ${wait_limit}s >received &
+    other=$!
+    same "$(peerq send q <lines)" 'sent 1200'
+    wait $other
+    cmp received lines
+  done
+  peerq queue update q --max-messages 1 >/dev/null
+  expect 1 '^peerq: queue_full: sent 1, then' peerq --timeout 1s send q a b
+  peerq queue update q --max-messages 1100 --max-bytes none --overflow reject >/dev/null
+  expect 1 'sent 1099, then line 1100 failed' sh -c "'$tool' send q <lines"
 }
 
 send_options() {

@@ -137,7 +137,8 @@ std::size_t MessageOutput::next_write_size() const {
 
 MessageOutput::State MessageOutput::write_rest(Clock::time_point deadline) {
   while (offset_ < text_.size()) {
-    if (poll_standard_output(POLLOUT, std::chrono::ceil<Milliseconds>(deadline - Clock::now())) == 0)
+    if (!is_file_ &&
+        poll_standard_output(POLLOUT, std::chrono::ceil<Milliseconds>(deadline - Clock::now())) == 0)
       return State::pending;
     const ssize_t accepted = ::write(STDOUT_FILENO, text_.data() + offset_, next_write_size());
     if (accepted >= 0)
@@ -246,7 +247,7 @@ class MessagePrinter {
         queue_(std::move(queue)),
         output_(!wanted.keep),
         limit_(wanted.follow ? UINT64_MAX : wanted.count.value_or(1)),
-        batch_size_(output_.awaits_reader() ? 1 : batch_size_max) {}
+        batch_size_(output_.awaits_reader() ? 1 : blind_batch_size) {}
 
   void run() {
     if (limit_ == 0) fail_with(errc::message_not_found, "no message was received: --count is 0");
@@ -268,7 +269,8 @@ class MessagePrinter {
   using Clock = MessageOutput::Clock;
   using State = MessageOutput::State;
 
-  static constexpr std::uint64_t batch_size_max = 100;
+  /// The size of a batch while nothing is known about the speed of the output.
+  static constexpr std::uint64_t blind_batch_size = 100;
   /// How long a slow reader may hold up a batch before the rest of it is released for other consumers.
   static constexpr Milliseconds batch_time{200};
 
@@ -337,13 +339,21 @@ class MessagePrinter {
     }
     closed_ = state == State::closed;
     if (state != State::pending) {
+      adapt_batch_size(/*was_quick=*/Clock::now() < deadline);
       settle(batch.first(done), batch.subspan(done));
-      batch_size_ = std::min(2 * batch_size_, batch_size_max);
       return;
     }
     settle(batch.first(done), batch.subspan(done + 1));
     batch_size_ = std::max<std::uint64_t>(done / 2, 1);
     finish_slowly(batch.subspan(done, 1));
+  }
+
+  /// A batch can be slow without a reader, as with --to-dir, and its leases are not extended meanwhile.
+  void adapt_batch_size(bool was_quick) {
+    // With --keep, the pipe's buffer hides the reader's speed, and no message is released.
+    const bool is_blind = wanted_.keep && output_.can_close();
+    batch_size_ = std::clamp<std::uint64_t>(was_quick ? 2 * batch_size_ : batch_size_ / 2, 1,
+                                            is_blind ? blind_batch_size : limits::receive_messages_max);
   }
 
   /// Waits for a slow reader to take the message that was begun, and extends its lease meanwhile. A parent

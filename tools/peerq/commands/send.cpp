@@ -9,8 +9,10 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -52,11 +54,35 @@ struct MessageOrigin {
 
 using SendTarget = std::variant<Queue, Topic>;
 
+struct SendBatchLimits {
+  std::uint64_t messages = limits::send_entries_max;
+  std::uint64_t bytes = limits::send_bytes_max;
+};
+
+SendBatchLimits batch_limits_of(const Topic&) {
+  // The copies of such a batch fit into one call for any number of subscribers, with room for their encoding.
+  return {.bytes = limits::publish_bytes_max / limits::subscribers_max / 2};
+}
+
+/// A batch waits in a full `block` queue until all of it fits (S15). So it must be small enough that slow
+/// consumers make its room within one timeout, and that they need not empty the queue for it.
+SendBatchLimits batch_limits_of(const Queue& queue) {
+  constexpr std::uint64_t blocked_messages_max = 100;
+  const QueueOptions options = need(queue.options());
+  if (options.overflow != Overflow::block || (!options.max_messages && !options.max_bytes)) return {};
+  return {
+      .messages = std::min(options.max_messages.value_or(UINT64_MAX) / 2, blocked_messages_max),
+      .bytes = std::min<std::uint64_t>(options.max_bytes.value_or(UINT64_MAX) / 2, limits::send_bytes_max)};
+}
+
 /// Sends or publishes messages in batches, and counts what became of them.
 class BatchSender {
  public:
   BatchSender(SendTarget target, SendOptions options, const Common& common)
-      : target_(std::move(target)), options_(std::move(options)), common_(common) {
+      : target_(std::move(target)),
+        limits_(std::visit([](const auto& to) { return batch_limits_of(to); }, target_)),
+        options_(std::move(options)),
+        common_(common) {
     for (const auto& [key, value] : options_.attributes) attribute_bytes_ += key.size() + value.size();
     if (!options_.subject.empty()) attribute_bytes_ += subject_attribute.size() + options_.subject.size();
   }
@@ -64,8 +90,7 @@ class BatchSender {
   void add(std::string body, MessageOrigin origin) {
     need(validate_shared_options(options_, batch_.size() + 1));
     const std::size_t bytes = body.size() + attribute_bytes_;
-    const std::size_t bytes_max = is_publish() ? published_bytes_max : limits::send_bytes_max;
-    if (batch_.size() == batch_size_max || bytes_ + bytes > bytes_max) flush();
+    if (batch_.size() >= limits_.messages || bytes_ + bytes > limits_.bytes) flush();
     bytes_ += bytes;
     batch_.push_back({std::move(body), options_});
     origins_.push_back(origin);
@@ -99,11 +124,6 @@ class BatchSender {
   }
 
  private:
-  static constexpr std::size_t batch_size_max = 100;
-  /// The copies of such a batch fit into one call for any number of subscribers, with room for their
-  /// encoding.
-  static constexpr std::size_t published_bytes_max = limits::publish_bytes_max / limits::subscribers_max / 2;
-
   bool is_publish() const noexcept { return std::holds_alternative<Topic>(target_); }
   const char* verb() const noexcept { return is_publish() ? "published" : "sent"; }
 
@@ -160,6 +180,7 @@ class BatchSender {
   }
 
   const SendTarget target_;
+  const SendBatchLimits limits_;
   const SendOptions options_;
   const Common& common_;
   std::size_t attribute_bytes_ = 0;
@@ -171,6 +192,11 @@ class BatchSender {
   std::uint64_t unmatched_ = 0;
 };
 
+bool is_input_ready() {
+  pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
+  return ::poll(&input, 1, 0) == 1;
+}
+
 /// Sends what has arrived before it waits for more, so `tail -f log | peerq send lines` holds nothing back.
 void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender) {
   const bool typed = ::isatty(STDIN_FILENO) == 1;
@@ -178,13 +204,19 @@ void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender
   LineReader reader(STDIN_FILENO, "standard input", limits::max_message_size_max,
                     {.keep_empty = keep_empty, .is_binary = true});
   const auto before_read = [&] {
+    if (is_input_ready()) return;
     sender.flush_early();
     if (typed) end_progress();
+  };
+  const auto next_line = [&] {
+    auto line = reader.next(before_read);
+    if (!line) sender.flush_early();  // the lines before one that cannot be read
+    return need(std::move(line));
   };
   std::uint64_t lines = 0;
   // A file whose lines end in CR looks like one line, so such a first line waits for a second.
   std::optional<std::pair<std::string, MessageOrigin>> held;
-  for (; auto line = need(reader.next(before_read)); ++lines) {
+  for (; auto line = next_line(); ++lines) {
     if (reader.number() == 1 && (line->starts_with("\xFF\xFE") || line->starts_with("\xFE\xFF")))
       throw Failure{{errc::invalid_argument,
                      "standard input is UTF-16 text; save it as UTF-8, or use --file for binary data"}};

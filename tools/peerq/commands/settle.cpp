@@ -5,6 +5,8 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <future>
+#include <span>
 
 #include "peerq/consumer.hpp"
 #include "peerq/detail/enum_words.hpp"
@@ -35,6 +37,8 @@ struct SettleWords {
 
 /// True if the message was changed, false if there was nothing left to do.
 using SettleAction = std::function<Result<bool>(const std::string&)>;
+/// The same for each item of a batch.
+using SettleBatchAction = std::function<std::vector<Result<bool>>(std::span<const std::string>)>;
 
 bool concerns_one_message(errc code) {
   return code == errc::invalid_receipt || code == errc::stale_receipt || code == errc::lease_expired ||
@@ -42,23 +46,26 @@ bool concerns_one_message(errc code) {
 }
 
 /// Like rm(1), it continues after a bad argument and fails at the end.
-void settle_each(const Common& common, const std::vector<std::string>& items, SettleWords words,
-                 const SettleAction& action, const Json& more = Json::object()) {
+void settle_batches(const Common& common, std::span<const std::string> items, std::size_t batch_size,
+                    SettleWords words, const SettleBatchAction& action, const Json& more = Json::object()) {
   std::size_t done = 0;
   std::size_t already = 0;
   std::vector<std::size_t> failed;
   Error error;
-  for (std::size_t i = 0; i < items.size(); ++i) {
-    const auto changed = action(items[i]);
-    if (changed) {
-      ++(*changed ? done : already);
-      if (i != 0) show_progress(fmt::format("{} {} of {}", words.done, done, items.size()));
-      continue;
+  bool must_stop = false;
+  for (std::size_t position = 0; position < items.size() && !must_stop;) {
+    if (position != 0) show_progress(fmt::format("{} {} of {}", words.done, done, items.size()));
+    for (const auto& changed :
+         action(items.subspan(position, std::min(batch_size, items.size() - position)))) {
+      ++position;
+      if (changed) {
+        ++(*changed ? done : already);
+      } else if (!must_stop) {
+        must_stop = !concerns_one_message(changed.error().code);
+        if (failed.empty() || must_stop) error = changed.error();
+        failed.push_back(position);
+      }
     }
-    const bool stop = !concerns_one_message(changed.error().code);
-    if (failed.empty() || stop) error = changed.error();
-    failed.push_back(i + 1);
-    if (stop) break;
   }
   end_progress();
   std::string text = fmt::format("{} {}", words.done, done);
@@ -79,6 +86,26 @@ void settle_each(const Common& common, const std::vector<std::string>& items, Se
   throw Failure{std::move(error)};
 }
 
+void settle_each(const Common& common, const std::vector<std::string>& items, SettleWords words,
+                 const SettleAction& action) {
+  settle_batches(common, items, 1, words,
+                 [&](std::span<const std::string> one) { return std::vector{action(one.front())}; });
+}
+
+/// Calls `start` with a completion handler, and waits for the results. If the whole call fails, that is the
+/// only result.
+template <class Item, class Start>
+std::vector<Result<Item>> await_batch(Start start) {
+  std::promise<Result<std::vector<Result<Item>>>> promise;
+  auto future = promise.get_future();
+  start([answer = std::move(promise)](Result<std::vector<Result<Item>>> results) mutable {
+    answer.set_value(std::move(results));
+  });
+  auto results = future.get();
+  if (!results) return {results.error()};
+  return std::move(*results);
+}
+
 Result<bool> was_changed(const Result<Deleted>& result) {
   if (!result) return result.error();
   return !result->already_gone;
@@ -90,8 +117,13 @@ Result<bool> was_changed(const Result<Returned>& result) {
 }
 
 void delete_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
-  settle_each(common, wanted.items, {"deleted", "gone"},
-              [&](const std::string& receipt) { return was_changed(queue.erase(receipt)); });
+  const auto erase = [&](std::span<const std::string> receipts) {
+    const auto start = [&](auto answer) { queue.erase_receipts_async(receipts, std::move(answer)); };
+    std::vector<Result<bool>> changes;
+    for (const auto& deleted : await_batch<Deleted>(start)) changes.push_back(was_changed(deleted));
+    return changes;
+  };
+  settle_batches(common, wanted.items, limits::batch_max, {"deleted", "gone"}, erase);
 }
 
 void fail_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
@@ -121,13 +153,20 @@ void reject_by_receipt(const Common& common, const Queue& queue, const SettleArg
 void extend_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
   std::int64_t shortest_ms = wanted.time_ms;
   Json granted{{"granted_ms", shortest_ms}};
-  const auto extend = [&](const std::string& receipt) -> Result<bool> {
-    const auto extended = queue.extend(receipt, Milliseconds(wanted.time_ms));
+  const auto note = [&](const Result<Extended>& extended) -> Result<bool> {
     if (!extended) return extended.error();
     granted["granted_ms"] = shortest_ms = std::min<std::int64_t>(shortest_ms, extended->granted.count());
     return true;
   };
-  settle_each(common, wanted.items, {"extended"}, extend, granted);
+  const auto extend = [&](std::span<const std::string> receipts) {
+    std::vector<Extension> extensions;
+    for (const std::string& receipt : receipts) extensions.push_back({receipt, Milliseconds(wanted.time_ms)});
+    const auto start = [&](auto answer) { queue.extend_receipts_async(extensions, std::move(answer)); };
+    std::vector<Result<bool>> changes;
+    for (const auto& extended : await_batch<Extended>(start)) changes.push_back(note(extended));
+    return changes;
+  };
+  settle_batches(common, wanted.items, limits::batch_max, {"extended"}, extend, granted);
   if (shortest_ms < wanted.time_ms && !common.json) {
     warn(common, fmt::format("the queue's --max-lease-time allowed only {}",
                              duration_text(Milliseconds(shortest_ms))));
@@ -157,14 +196,27 @@ void cancel_messages(const Common& common, const Queue& queue, const SettleArgum
     refuse_usage("give either the ids of messages or --unique-key");
   if (wanted.unique_key) return cancel_holder(common, queue, wanted);
   check_message_ids(wanted.items);
-  settle_each(common, wanted.items, {"cancelled"}, [&](const std::string& id) -> Result<bool> {
-    const MessageId message = *parse_message_id(id);
-    const auto cancelled = wanted.running ? queue.cancel_running(message) : queue.cancel(message);
+  const auto describe = [&](const std::string& id, const Result<Deleted>& cancelled) -> Result<bool> {
     if (cancelled.error() == errc::lease_held)
       return Error(errc::lease_held, fmt::format("message {} is in flight; --running removes it anyway", id));
     if (cancelled && cancelled->already_gone) return message_is_absent(queue, id);
     return was_changed(cancelled);
-  });
+  };
+  if (wanted.running) {
+    return settle_each(common, wanted.items, {"cancelled"}, [&](const std::string& id) {
+      return describe(id, queue.cancel_running(*parse_message_id(id)));
+    });
+  }
+  const auto cancel = [&](std::span<const std::string> texts) -> std::vector<Result<bool>> {
+    std::vector<MessageId> ids;
+    for (const std::string& text : texts) ids.push_back(*parse_message_id(text));
+    const auto results = queue.cancel(ids);
+    if (!results) return {results.error()};
+    std::vector<Result<bool>> changes;
+    for (std::size_t i = 0; i < texts.size(); ++i) changes.push_back(describe(texts[i], (*results)[i]));
+    return changes;
+  };
+  settle_batches(common, wanted.items, limits::batch_max, {"cancelled"}, cancel);
 }
 
 /// Stops at the number that was parked at the start, so that a consumer that keeps failing cannot keep the
