@@ -34,7 +34,7 @@ set_target_properties(peerq_bench_meter PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${P
 target_include_directories(peerq_bench_meter PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(peerq_bench_meter PRIVATE ${CMAKE_DL_LIBS})
 
-# The library that the suite first preloads to simulate a disk. It must be in the folder of peerq_bench.
+# The library that simulates a disk in the suites first and workers. It must be in the folder of peerq_bench.
 add_library(peerq_bench_sync_delay MODULE programs/sync_delay.cpp)
 peerq_target(peerq_bench_sync_delay)
 target_compile_options(peerq_bench_sync_delay PRIVATE -U_FORTIFY_SOURCE)
@@ -51,7 +51,8 @@ if(sources)
     "${PROJECT_SOURCE_DIR}/tests/support/net/client_stream.cpp"
     "${PROJECT_SOURCE_DIR}/tests/support/net/drip.cpp"
     "${PROJECT_SOURCE_DIR}/tests/support/net/local_peers.cpp")
-  file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp everyday/*.cpp first/*.cpp topics/*.cpp)
+  file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp everyday/*.cpp first/*.cpp topics/*.cpp
+    workers/*.cpp)
   file(GLOB scale_sources CONFIGURE_DEPENDS scale/*.cpp idle/*.cpp)
   file(GLOB http_sources CONFIGURE_DEPENDS http/*.cpp features/*.cpp)
   # These are told paths of this tree. Each is compiled alone, so that a compiler cache serves the other units
@@ -87,7 +88,7 @@ if(sources)
   add_dependencies(peerq_bench peerq_bench_send_one peerq_bench_idle_node peerq_bench_life_cycles
     peerq_bench_meter peerq_bench_lone_sends peerq_bench_bare_sends peerq_bench_timeline
     peerq_bench_sync_delay)
-  if(PEERQ_BUILD_TOOLS) # for the suites everyday and features
+  if(PEERQ_BUILD_TOOLS) # for the suites everyday, features and workers
     add_dependencies(peerq_bench peerq_peerq)
   endif()
   target_link_libraries(peerq_bench PRIVATE

@@ -16,6 +16,7 @@
 #include "benchmarks/suites/transport_peer.hpp"
 #include "benchmarks/support/machine.hpp"
 #include "benchmarks/support/session.hpp"
+#include "benchmarks/workers/cases.hpp"
 
 namespace {
 
@@ -38,6 +39,7 @@ constexpr Suite suites[] = {{"engine", run_engine_suite},
                             {"peers", run_peers_suite, false},
                             {"everyday", everyday::run_everyday_suite, false},
                             {"first", first::run_first_suite, false},
+                            {"workers", workers::run_workers_suite, false},
                             {"features", run_features_suite, false},
                             {"links", run_links_suite, false},
                             {"catalog", run_catalog_suite, false},
@@ -77,16 +79,19 @@ int run(int count, char** words) {
   if (count > 1 && std::string_view(words[1]) == "simulated-case") {
     return first::run_simulated_case({words + 2, words + count});
   }
+  if (count > 1 && std::string_view(words[1]) == "workers-case") {
+    return workers::run_delayed_case({words + 2, words + count});
+  }
   CLI::App app("Measures peerq against floors: lower bounds built from the same parts.", "peerq_bench");
   std::string chosen;
   Settings settings;
   app.add_option("SUITE", chosen,
                  "engine, local, backlog, transport, cluster, embed, http, peers, everyday, first, scale, "
-                 "features, catalog, idle, topics, bridge, flash, links or all (those before peers)")
+                 "workers, features, catalog, idle, topics, bridge, flash, links or all (those before peers)")
       ->required()
-      ->check(CLI::IsMember({"engine", "local", "backlog", "transport", "cluster", "embed", "http", "peers",
-                             "everyday", "first", "scale", "catalog", "idle", "topics", "bridge", "flash",
-                             "links", "features", "all"}));
+      ->check(CLI::IsMember({"engine", "local",    "backlog", "transport", "cluster",  "embed", "http",
+                             "peers",  "everyday", "first",   "scale",     "catalog",  "idle",  "topics",
+                             "bridge", "flash",    "links",   "workers",   "features", "all"}));
   app.add_flag("--quick", settings.quick,
                "within 60 s a suite, backlog, cluster, peers, everyday, first, scale, "
                "catalog, idle, topics, bridge, flash and links some minutes");

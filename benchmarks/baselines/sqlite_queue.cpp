@@ -39,6 +39,12 @@ SqliteQueue::SqliteQueue(SqliteFile& file) : file_(&file) {
   delete_ = prepare("DELETE FROM messages WHERE id = ?1 AND attempt = ?2");
 }
 
+void SqliteQueue::tune_as_contender() {
+  run("PRAGMA cache_size=-65536");  // 64 MiB
+  // Debian's build overwrites deleted rows with zeros by default, which no other contender does.
+  run("PRAGMA secure_delete=OFF");
+}
+
 void SqliteQueue::fail() { throw CannotMeasure(std::string("SQLite: ") + sqlite3_errmsg(connection_.get())); }
 
 void SqliteQueue::run(const char* sql) {

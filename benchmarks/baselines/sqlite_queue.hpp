@@ -35,6 +35,9 @@ class SqliteQueue {
 
   explicit SqliteQueue(SqliteFile& file);
 
+  /// Gives the connection a large cache, and stops work that other systems do not do.
+  void tune_as_contender();
+
   /// A transaction each.
   void send(std::string_view body, std::size_t count);
   /// The same, with a call of `next_body` for each message.

@@ -161,4 +161,11 @@ Sample batches_on_backlog(peers::Contender& contender, const Shape& shape, doubl
   });
 }
 
+Sample jobs_alone(std::chrono::microseconds job, double seconds) {
+  const Stopwatch stopwatch(nullptr);
+  std::uint64_t jobs = 0;
+  for (const auto end = after_seconds(seconds); Clock::now() < end; ++jobs) peers::run_job(job);
+  return stopwatch.rate_of(jobs);
+}
+
 }  // namespace peerq::bench::everyday

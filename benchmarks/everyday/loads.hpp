@@ -43,4 +43,7 @@ Sample consumer_on_backlog(peers::PeerqContender& contender, const Shape& shape,
 /// One thread empties a backlog with `Contender::consume`, which is a loop of batches written by hand.
 Sample batches_on_backlog(peers::Contender& contender, const Shape& shape, double seconds);
 
+/// Runs jobs of this length without a queue.
+Sample jobs_alone(std::chrono::microseconds job, double seconds);
+
 }  // namespace peerq::bench::everyday

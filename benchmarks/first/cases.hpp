@@ -5,10 +5,12 @@
 // and deletes in turn, and `pipelined` keeps 256 sends in flight.
 
 #include <cstddef>
+#include <filesystem>
 #include <functional>
 #include <string>
 #include <vector>
 
+#include "benchmarks/everyday/rounds.hpp"
 #include "benchmarks/support/session.hpp"
 #include "peerq/queue_service.hpp"
 
@@ -45,6 +47,10 @@ void run_simulated_disk_cases(Session& session);
 /// The child that measures one of them: `peerq_bench simulated-case CASE quick|full DIRECTORY`.
 /// **Errors** throws CannotMeasure if its syncs are not delayed.
 int run_simulated_case(const std::vector<std::string>& arguments);
+/// Runs `peerq_bench MODE CASE quick|full DIRECTORY` with delayed syncs, and returns the row of the case.
+Row measure_in_delayed_child(const Settings& settings, const char* mode, const std::string& name);
+/// The main function of such a child, whose case is in `run_group`. **Errors** as `run_simulated_case`.
+int run_delayed_child(const std::vector<std::string>& arguments, void (*run_group)(Session& session));
 /// Returns a command that runs `command` with delayed syncs.
 std::vector<std::string> with_sync_delay(std::vector<std::string> command);
 /// Calls `sync` several times. **Errors** throws CannotMeasure if a call returns false or is not delayed.
@@ -53,6 +59,12 @@ void require_sync_delay(const char* what, const std::function<bool()>& sync);
 /// Creates queues that the case never uses.
 void add_idle_queues(QueueService& service, std::size_t count, Durability durability);
 
+/// Runs a workload of ../programs/python_first.py in `directory`.
+everyday::Side python_side(const std::filesystem::path& directory, const char* system, const char* workload,
+                           std::size_t body_bytes);
+
+/// Returns a count of ../programs/count_life_cycle.py, whose arguments after the program are `arguments`.
+double count_with_script(const char* unit, std::vector<std::string> arguments);
 /// Returns the "instructions" or "allocations" of a life cycle in a `memory` queue. It needs valgrind.
 double count_life_cycle(const char* unit);
 

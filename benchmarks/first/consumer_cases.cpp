@@ -27,7 +27,7 @@ constexpr ConsumerCase consumer_cases[] = {
     {"consumer/0us/one-at-a-time", 0us, ConsumerFloor::one_at_a_time, 25},
     {"consumer/0us/batches", 0us, ConsumerFloor::batches, 0.7},
     {"consumer/0us/sqlite-1", 0us, ConsumerFloor::sqlite_1, 1},
-    {"consumer/0us/sqlite-128", 0us, ConsumerFloor::sqlite_128, 0},
+    {"consumer/0us/sqlite-128", 0us, ConsumerFloor::sqlite_128, 2},
     {"consumer/10us/one-at-a-time", 10us, ConsumerFloor::one_at_a_time, 7},
     {"consumer/10us/sqlite-1", 10us, ConsumerFloor::sqlite_1, 1},
     {"consumer/10us/sqlite-128", 10us, ConsumerFloor::sqlite_128, 0},
@@ -36,13 +36,6 @@ constexpr ConsumerCase consumer_cases[] = {
     {"consumer/max-receives-3/0us/one-at-a-time", 0us, ConsumerFloor::one_at_a_time, 25, 3},
     {"consumer/max-receives-3/10us/one-at-a-time", 10us, ConsumerFloor::one_at_a_time, 7, 3},
     {"consumer/other-host/0us/one-at-a-time", 0us, ConsumerFloor::one_at_a_time, 0, 0, true}};
-
-everyday::Sample run_jobs_alone(std::chrono::microseconds job, double seconds) {
-  const everyday::Stopwatch stopwatch(nullptr);
-  std::uint64_t jobs = 0;
-  for (const auto end = everyday::after_seconds(seconds); Clock::now() < end; ++jobs) peers::run_job(job);
-  return stopwatch.rate_of(jobs);
-}
 
 void compare_consumer(Session& session, const ConsumerCase& row, peers::PeerqContender& contender) {
   const everyday::Shape shape{.body_bytes = 100, .job = row.job};
@@ -71,7 +64,7 @@ void compare_consumer(Session& session, const ConsumerCase& row, peers::PeerqCon
       });
     case ConsumerFloor::handler:
       return compare_with("the handler alone",
-                          [&](double seconds) { return run_jobs_alone(row.job, seconds); });
+                          [&](double seconds) { return everyday::jobs_alone(row.job, seconds); });
     case ConsumerFloor::sqlite_1: return compare_with_sqlite("SQLite (WAL, FULL), 1 row", 1);
     case ConsumerFloor::sqlite_128: return compare_with_sqlite("SQLite (WAL, FULL), 128 rows", 128);
   }

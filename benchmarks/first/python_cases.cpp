@@ -46,17 +46,17 @@ constexpr PythonCase python_cases[] = {
 
 constexpr const char* python_program = "python_first.py";
 
-everyday::Side python_side(const ScratchFolder& folder, const char* system, const char* workload,
-                           const PythonCase& row) {
-  return [&folder, system, workload, &row](double seconds) {
-    const std::vector<std::string> arguments{system, workload, folder.path().string(),
-                                             std::to_string(row.body_bytes), fmt::format("{}", seconds)};
+}  // namespace
+
+everyday::Side python_side(const std::filesystem::path& directory, const char* system, const char* workload,
+                           std::size_t body_bytes) {
+  return [=](double seconds) {
+    const std::vector<std::string> arguments{system, workload, directory.string(), std::to_string(body_bytes),
+                                             fmt::format("{}", seconds)};
     const Figures figures = run_for_figures(everyday::python_command(python_program, arguments));
     return everyday::Sample{need(figures, "rate")};
   };
 }
-
-}  // namespace
 
 void run_python_cases(Session& session) {
   for (const PythonCase& row : python_cases) {
@@ -68,8 +68,9 @@ void run_python_cases(Session& session) {
           {"floor_version", run_program(everyday::python_command(python_program, {"--version"})).output}};
     }
     const char* const floor_workload = row.floor.workload != nullptr ? row.floor.workload : row.workload;
-    everyday::compare(session, of, Kind::rate, python_side(folder, "peerq", row.workload, row),
-                      python_side(folder, row.floor.system, floor_workload, row));
+    everyday::compare(session, of, Kind::rate,
+                      python_side(folder.path(), "peerq", row.workload, row.body_bytes),
+                      python_side(folder.path(), row.floor.system, floor_workload, row.body_bytes));
   }
 }
 

@@ -85,20 +85,21 @@ void require_delay_in_lone_calls(const Row& row) {
 }
 
 void write_child_row(std::ostream& out, const Row& row) {
-  out << std::setprecision(17) << std::quoted(row.of.unit) << ' ' << std::quoted(row.of.floor) << ' '
-      << row.of.target << ' ' << row.value << ' ' << row.floor_value << ' ' << row.ratio << ' ' << row.rounds
-      << ' ' << row.of.versions.size() << ' ' << row.beside.size() << '\n';
+  out << std::setprecision(17) << std::quoted(row.of.suite) << ' ' << std::quoted(row.of.unit) << ' '
+      << std::quoted(row.of.floor) << ' ' << row.of.target << ' ' << row.value << ' ' << row.floor_value
+      << ' ' << row.ratio << ' ' << row.rounds << ' ' << row.of.versions.size() << ' ' << row.beside.size()
+      << '\n';
   for (const auto& [key, text] : row.of.versions) out << std::quoted(key) << ' ' << std::quoted(text) << '\n';
   for (const auto& [key, value] : row.beside) out << std::quoted(key) << ' ' << value << '\n';
 }
 
 Row read_child_row(const std::string& name, const std::string& output) {
   std::istringstream in(output);
-  Row row{.of = {suite_name, name, {}, {}}};
+  Row row{.of = {{}, name, {}, {}}};
   std::size_t versions = 0;
   std::size_t figures = 0;
-  in >> std::quoted(row.of.unit) >> std::quoted(row.of.floor) >> row.of.target >> row.value >>
-      row.floor_value >> row.ratio >> row.rounds >> versions >> figures;
+  in >> std::quoted(row.of.suite) >> std::quoted(row.of.unit) >> std::quoted(row.of.floor) >> row.of.target >>
+      row.value >> row.floor_value >> row.ratio >> row.rounds >> versions >> figures;
   row.of.versions.resize(versions);
   row.beside.resize(figures);
   for (auto& [key, text] : row.of.versions) in >> std::quoted(key) >> std::quoted(text);
@@ -130,40 +131,49 @@ void require_sync_delay(const char* what, const std::function<bool()>& sync) {
   }
 }
 
-void run_simulated_disk_cases(Session& session) {
-  const Settings& settings = session.settings();
-  for (const SimulatedCase& simulated : simulated_cases) {
-    const std::string name = fmt::format("simulated-disk/{}", simulated.name);
-    if (!session.begins(name)) continue;
-    const ChildEnd end = run_program(with_sync_delay(self_with(
-        {"simulated-case", simulated.name, settings.quick ? "quick" : "full", settings.data.string()})));
-    if (end.status != 0) throw CannotMeasure(fmt::format("{}: the child ended with {}", name, end.status));
-    Row row = read_child_row(name, end.output);
-    if (simulated.has_lone_calls) {
-      require_delay_in_lone_calls(row);
-      row.of.target = simulated_lone_target;
-    }
-    row.of.versions.emplace_back("disk",
-                                 fmt::format("simulated: {} ms added to each sync", sync_delay.count()));
-    session.report(std::move(row));
-  }
+Row measure_in_delayed_child(const Settings& settings, const char* mode, const std::string& name) {
+  const ChildEnd end = run_program(
+      with_sync_delay(self_with({mode, name, settings.quick ? "quick" : "full", settings.data.string()})));
+  if (end.status != 0) throw CannotMeasure(fmt::format("{}: the child ended with {}", name, end.status));
+  Row row = read_child_row(name, end.output);
+  row.of.versions.emplace_back("disk",
+                               fmt::format("simulated: {} ms added to each sync", sync_delay.count()));
+  return row;
 }
 
-int run_simulated_case(const std::vector<std::string>& arguments) {
-  if (arguments.size() != 3)
-    throw CannotMeasure("usage: peerq_bench simulated-case CASE quick|full DIRECTORY");
+int run_delayed_child(const std::vector<std::string>& arguments, void (*run_group)(Session& session)) {
+  if (arguments.size() != 3) throw CannotMeasure("the child needs the arguments CASE quick|full DIRECTORY");
   const std::string& name = arguments[0];
-  const auto* const simulated = std::ranges::find(simulated_cases, name, &SimulatedCase::name);
-  if (simulated == std::end(simulated_cases)) throw CannotMeasure("there is no simulated case " + name);
   require_delay_in_this_process();
   Session session({.quick = arguments[1] == "quick",
                    .only = fmt::format("^{}$", name),
                    .data = arguments[2],
                    .has_simulated_disk = true});
-  simulated->run_group(session);
+  run_group(session);
   if (session.rows().size() != 1) throw CannotMeasure("there is no plain case " + name);
   write_child_row(std::cout, session.rows().front());
   return 0;
+}
+
+void run_simulated_disk_cases(Session& session) {
+  for (const SimulatedCase& simulated : simulated_cases) {
+    const std::string name = fmt::format("simulated-disk/{}", simulated.name);
+    if (!session.begins(name)) continue;
+    Row row = measure_in_delayed_child(session.settings(), "simulated-case", simulated.name);
+    row.of.name = name;
+    if (simulated.has_lone_calls) {
+      require_delay_in_lone_calls(row);
+      row.of.target = simulated_lone_target;
+    }
+    session.report(std::move(row));
+  }
+}
+
+int run_simulated_case(const std::vector<std::string>& arguments) {
+  const std::string name = arguments.empty() ? "" : arguments[0];
+  const auto* const simulated = std::ranges::find(simulated_cases, name, &SimulatedCase::name);
+  if (simulated == std::end(simulated_cases)) throw CannotMeasure("there is no simulated case " + name);
+  return run_delayed_child(arguments, simulated->run_group);
 }
 
 }  // namespace peerq::bench::first

@@ -11,21 +11,6 @@ namespace peerq::bench::first {
 
 namespace {
 
-void report_against_limit(Session& session, const std::string& name, const char* unit, double value,
-                          double limit) {
-  Rounds rounds(Kind::latency);
-  rounds.add(value, limit);
-  session.report({suite_name, name, unit, "limit", 1}, rounds);
-}
-
-/// The arguments are those of ../programs/count_life_cycle.py, after the program.
-double count_with_script(const char* unit, std::vector<std::string> arguments) {
-  const auto program =
-      std::filesystem::path(self_with({}).front()).replace_filename("peerq_bench_life_cycles");
-  arguments.insert(arguments.begin(), program.string());
-  return need(run_for_figures(everyday::python_command("count_life_cycle.py", arguments)), unit);
-}
-
 void run_count_cases(Session& session) {
   struct CountCase {
     const char* name;
@@ -44,7 +29,8 @@ void run_count_cases(Session& session) {
        {"client", "sync", "--calls", "consumer", "--max-syncs", "inf"}}};
   for (const CountCase& row : rows) {
     if (!session.begins(row.name)) continue;
-    report_against_limit(session, row.name, row.unit, count_with_script(row.unit, row.arguments), row.limit);
+    session.report_against_limit(suite_name, row.name, row.unit, count_with_script(row.unit, row.arguments),
+                                 row.limit);
   }
 }
 
@@ -57,7 +43,7 @@ void run_directory_cases(Session& session) {
     client.declare_queue("first").value().send("hello").value();
     if (closes) client.close().value();
     const auto bytes = static_cast<double>(folder_size(folder.path()).allocated);
-    report_against_limit(session, name, "MiB", bytes / (1 << 20), 4);
+    session.report_against_limit(suite_name, name, "MiB", bytes / (1 << 20), 4);
   }
 }
 
@@ -69,6 +55,13 @@ void run_process_case(Session& session) {
 
 void run_group_commit_case(Session& session) {
   everyday::compare_large_sends_with_syncs(session, suite_name, /*target=*/2);
+}
+
+double count_with_script(const char* unit, std::vector<std::string> arguments) {
+  const auto program =
+      std::filesystem::path(self_with({}).front()).replace_filename("peerq_bench_life_cycles");
+  arguments.insert(arguments.begin(), program.string());
+  return need(run_for_figures(everyday::python_command("count_life_cycle.py", arguments)), unit);
 }
 
 double count_life_cycle(const char* unit) { return count_with_script(unit, {"node", "memory"}); }

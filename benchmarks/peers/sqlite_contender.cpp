@@ -43,9 +43,7 @@ class SqliteContender final : public BlockingContender {
  public:
   SqliteContender(const Settings& settings, std::size_t rows)
       : folder_(settings.data, "sqlite"), file_{folder_ / "queue.sqlite"}, queue_(file_), rows_(rows) {
-    queue_.run("PRAGMA cache_size=-65536");  // 64 MiB
-    // Debian's build overwrites deleted rows with zeros by default, which no other contender does.
-    queue_.run("PRAGMA secure_delete=OFF");
+    queue_.tune_as_contender();
   }
 
   std::string version() override { return sqlite3_libversion(); }

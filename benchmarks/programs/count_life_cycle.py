@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Counts the instructions and allocations of a blocking send, receive and delete, on all threads.
 
-With `--calls consumer`, a life cycle is the receive and the delete of a default consumer with a backlog.
+With `--calls drain`, a life cycle is only the receive and the delete, in batches of 128.
+With `--calls consumer`, it is the receive and the delete of a default consumer with a backlog.
 With `--calls threads`, it also includes a blocking send on another thread, and there is no backlog.
 """
 
@@ -15,7 +16,8 @@ from pathlib import Path
 
 ROUNDS = 9
 # The life cycles of a round. Batches have 64 messages, and follow a backlog of about 2,000.
-CYCLES = {"single": 100, "batches": 1024, "fifo-batches": 1024, "consumer": 4096, "threads": 4096}
+CYCLES = {"single": 100, "batches": 1024, "fifo-batches": 1024, "drain": 1024, "consumer": 4096,
+          "threads": 4096}
 # Without callgrind, a round can be long enough that the opening of a consumer's window does not matter.
 TRACED_CYCLES = 32_768
 MAX_GROWTH = 0.10

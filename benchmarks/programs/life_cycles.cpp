@@ -22,12 +22,16 @@
 namespace {
 
 constexpr std::uint32_t batch_size = 64;
+constexpr std::uint32_t drain_batch_size = 128;
 constexpr std::size_t backlog_batches = 31;  // about 2,000 messages
 constexpr std::uint64_t groups = 100'000;
 /// Under callgrind on a busy machine, a checkpoint can outlast the default limits.
 constexpr auto time_limit = std::chrono::minutes(5);
 
 using Batches = std::vector<std::vector<peerq::Message>>;
+
+/// What a round counts. With a `consumer` or a `drain`, its batches are sent before it begins.
+enum class Round : std::uint8_t { life_cycles, consumer, drain };
 
 constexpr std::int64_t second_ns = 1'000'000'000;
 /// A consumer's window follows the time that its jobs take, which callgrind and the machine's load would
@@ -53,6 +57,17 @@ void run_consumer(const peerq::Queue& queue, int messages, int sends, const std:
   (void)::getppid();
 }
 
+void receive_and_delete(const peerq::Queue& queue, std::uint32_t count) {
+  const auto deliveries = queue.receive({.max_messages = count}).value();
+  if (deliveries.size() != count) throw std::runtime_error("a message that was sent did not arrive");
+  queue.erase(deliveries).value();
+}
+
+void drain(const peerq::Queue& queue, std::uint32_t messages) {
+  for (std::uint32_t done = 0; done < messages; done += drain_batch_size)
+    receive_and_delete(queue, drain_batch_size);
+}
+
 }  // namespace
 
 /// Takes the place of the C library's function for the whole process.
@@ -67,8 +82,9 @@ extern "C" [[gnu::visibility("default")]] int clock_gettime(clockid_t clock, tim
 
 /// Makes single calls without batches or a backlog. Callgrind finds this function by its name.
 extern "C" [[gnu::noinline]] void counted_round(const peerq::Queue& queue, const std::string& body,
-                                                int cycles, const Batches& batches, bool has_consumer) {
-  if (has_consumer) return run_consumer(queue, cycles, batches.empty() ? cycles : 0, body);
+                                                int cycles, const Batches& batches, Round kind) {
+  if (kind == Round::consumer) return run_consumer(queue, cycles, batches.empty() ? cycles : 0, body);
+  if (kind == Round::drain) return drain(queue, static_cast<std::uint32_t>(cycles));
   for (int cycle = 0; cycle < cycles && batches.empty(); ++cycle) {
     queue.send(body).value();
     const auto deliveries = queue.receive({}).value();
@@ -77,9 +93,7 @@ extern "C" [[gnu::noinline]] void counted_round(const peerq::Queue& queue, const
   }
   for (const auto& batch : batches) {
     queue.send_each(batch).value();
-    const auto deliveries = queue.receive({.max_messages = batch_size}).value();
-    if (deliveries.size() != batch_size) throw std::runtime_error("a message that was sent did not arrive");
-    queue.erase(deliveries).value();
+    receive_and_delete(queue, batch_size);
   }
 }
 
@@ -93,7 +107,7 @@ struct Plan {
   int rounds;
   int cycles;
   bool has_batches;
-  bool has_consumer;
+  Round round;
   peerq::QueueType type;
 };
 
@@ -125,16 +139,22 @@ void run_rounds(const Plan& plan) {
   const peerq::Queue queue = service.create_queue("busy", options).value();
   const std::string body(plan.body_bytes, 'x');
   std::mt19937_64 random(1);
-  for (const auto& batch : make_batches(plan, plan.has_consumer ? 0 : backlog_batches, random))
+  const bool sends_first = plan.round != Round::life_cycles;
+  for (const auto& batch : make_batches(plan, sends_first ? 0 : backlog_batches, random))
     queue.send_each(batch).value();
   for (int round = 0; round < plan.rounds; ++round) {
     const Batches batches = make_batches(plan, plan.cycles / batch_size, random);
-    if (plan.has_consumer) {
+    if (sends_first) {
       for (const auto& batch : batches) queue.send_each(batch).value();
     }
-    counted_round(queue, body, plan.cycles, batches, plan.has_consumer);
+    counted_round(queue, body, plan.cycles, batches, plan.round);
   }
   service.close(time_limit).value();
+}
+
+Round round_of(const std::string& calls) {
+  if (calls == "consumer" || calls == "threads") return Round::consumer;
+  return calls == "drain" ? Round::drain : Round::life_cycles;
 }
 
 }  // namespace
@@ -144,7 +164,7 @@ int main(int count, char** words) try {
   if (arguments.size() != 8) {
     std::fputs(
         "usage: life_cycles node|client DIRECTORY memory|sync BODY_BYTES IDLE_QUEUES ROUNDS CYCLES "
-        "single|batches|fifo-batches|consumer|threads\n",
+        "single|batches|fifo-batches|drain|consumer|threads\n",
         stderr);
     return 2;
   }
@@ -156,7 +176,7 @@ int main(int count, char** words) try {
       .rounds = std::stoi(arguments[5]),
       .cycles = std::stoi(arguments[6]),
       .has_batches = arguments[7] != "single" && arguments[7] != "threads",
-      .has_consumer = arguments[7] == "consumer" || arguments[7] == "threads",
+      .round = round_of(arguments[7]),
       .type = arguments[7] == "fifo-batches" ? peerq::QueueType::fifo : peerq::QueueType::standard};
   if (arguments[0] == "client") {
     run_rounds<peerq::Client>(plan);

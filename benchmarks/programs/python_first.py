@@ -9,6 +9,10 @@ Usage: python_first.py peerq|sqlite3 WORKLOAD DIRECTORY BODY_BYTES SECONDS
   consume           leases and deletes the messages of a backlog, one at a time
   work              runs a handler on a backlog: Queue.work, or transactions that delete and lease 128 rows
   work-singly       the same with prefetch=0, or with one row in a transaction
+  work-fields       Queue.work with a handler that also reads the id and the attributes (only peerq)
+  work-threads      Queue.work with concurrency=4 (only peerq)
+  work-batches      Queue.work_batches with 128 jobs (only peerq)
+  list              lists a backlog repeatedly, and reads the bodies (only peerq)
   drain             leases, reads and deletes the backlog of a reopened queue, in batches of 256
   script            new interpreters that import, open, send once and exit
   first-script      the same, each on a new directory or database
@@ -30,6 +34,7 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import peerq
 
@@ -50,6 +55,7 @@ DRAIN_BATCH = 256
 DRAIN_BATCHES_PER_SECOND = 200
 BACKLOG_BATCH = 100
 WORK_BATCH = 128
+LISTED_BATCHES = 50
 THREADS = 8
 IDLE_QUEUES = 1_000
 
@@ -88,11 +94,31 @@ with peerq.open(sys.argv[1]) as service:
                 total += len(message.body)
         return total
 
-    def work(self, singly: bool) -> int:
+    def work(self, singly: bool, concurrency: int = 1) -> int:
         """Like `consume`, with a handler."""
         sizes: list[int] = []
         self.queue.work(lambda message: sizes.append(len(message.body)), idle_timeout=0,
-                        prefetch=0 if singly else None)
+                        prefetch=0 if singly else None, concurrency=concurrency)
+        return sum(sizes)
+
+    def work_with_fields(self) -> int:
+        sizes: list[int] = []
+
+        def handle(message: peerq.Message) -> None:
+            if message.id and not message.attributes:
+                sizes.append(len(message.body))
+
+        self.queue.work(handle, idle_timeout=0)
+        return sum(sizes)
+
+    def work_batches(self) -> int:
+        sizes: list[int] = []
+
+        def handle(batch: list[peerq.Message]) -> bool:
+            sizes.append(sum(len(message.body) for message in batch))
+            return True
+
+        self.queue.work_batches(handle, batch_size=WORK_BATCH, idle_timeout=0)
         return sum(sizes)
 
     def drain(self) -> int:
@@ -206,7 +232,7 @@ def measure_threaded_sends(system: str, path: str, body: bytes, seconds: float) 
     return rate
 
 
-def measure_consumer(empty: Callable[[PeerqQueue | SqliteQueue], int], system: str, path: str, body: bytes,
+def measure_consumer(empty: Callable[[Any], int], system: str, path: str, body: bytes,
                      seconds: float) -> float:
     """Repeats with a larger backlog until one has lasted at least half of `seconds`."""
     batches = 1
@@ -243,6 +269,21 @@ def measure_drain(system: str, path: str, body: bytes, seconds: float) -> float:
     return time_emptying(queue, queue.drain, batches * DRAIN_BATCH, body)
 
 
+def measure_listing(system: str, path: str, body: bytes, seconds: float) -> float:
+    queue = PeerqQueue(path)
+    for _ in range(LISTED_BATCHES):
+        queue.send_batch([body] * BACKLOG_BATCH)
+    count = LISTED_BATCHES * BACKLOG_BATCH
+
+    def list_all() -> None:
+        if sum(len(message.body or b"") for message in queue.queue.list()) != count * len(body):
+            sys.exit("the listing lacks messages")
+
+    _, rate = repeat(list_all, seconds)
+    purge_and_close(queue, count)
+    return rate * count
+
+
 def run_script(system: str, path: str, body: bytes) -> None:
     subprocess.run([sys.executable, "-c", SYSTEMS[system].SCRIPT, path, str(len(body))], check=True)
 
@@ -269,6 +310,10 @@ WORKLOADS: dict[str, Callable[[str, str, bytes, float], float]] = {
     "consume": functools.partial(measure_consumer, lambda queue: queue.consume()),
     "work": functools.partial(measure_consumer, lambda queue: queue.work(singly=False)),
     "work-singly": functools.partial(measure_consumer, lambda queue: queue.work(singly=True)),
+    "work-fields": functools.partial(measure_consumer, PeerqQueue.work_with_fields),
+    "work-threads": functools.partial(measure_consumer, lambda queue: queue.work(False, concurrency=4)),
+    "work-batches": functools.partial(measure_consumer, PeerqQueue.work_batches),
+    "list": measure_listing,
     "drain": measure_drain,
     "script": measure_scripts,
     "first-script": measure_first_scripts,

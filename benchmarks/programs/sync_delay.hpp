@@ -1,5 +1,5 @@
 #pragma once
-// What the suite `first` shares with sync_delay.cpp, the library that it preloads to simulate a disk.
+// What the benchmarks share with sync_delay.cpp, the library that they preload to simulate a disk.
 
 #include <chrono>
 

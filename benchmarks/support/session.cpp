@@ -103,6 +103,13 @@ void Session::report(Row row) {
   rows_.push_back(std::move(row));
 }
 
+void Session::report_against_limit(const char* suite, const std::string& name, const char* unit, double value,
+                                   double limit) {
+  Rounds rounds(Kind::latency);
+  rounds.add(value, limit);
+  report({suite, name, unit, "limit", 1}, rounds);
+}
+
 bool Session::begins(const std::string& name) const {
   if (!is_selected_by(settings_.only, name)) return false;
   if (settings_.has_simulated_disk) return true;  // The parent has announced the case by its full name.

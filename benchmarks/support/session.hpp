@@ -88,6 +88,9 @@ class Session {
   void report(const Case& of, const Rounds& rounds, std::vector<std::pair<std::string, double>> beside = {});
   /// Reports a row that is already complete, such as one that a child measured.
   void report(Row row);
+  /// Reports a count that must not exceed `limit`.
+  void report_against_limit(const char* suite, const std::string& name, const char* unit, double value,
+                            double limit);
   /// The rows that were reported since the last `finish_suite`.
   const std::vector<Row>& rows() const noexcept { return rows_; }
   /// Whether the case is wanted; says to people who watch that it begins.
