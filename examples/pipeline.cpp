@@ -6,6 +6,7 @@
 #include <peerq/peerq.hpp>
 #include <sstream>
 #include <string>
+#include <utility>
 
 int main() try {
   auto node = peerq::Node::open_in_memory().value();
@@ -16,19 +17,17 @@ int main() try {
 
   // A long line has more words than their queue can hold. So each step passes on a few, and puts the rest of
   // the line back, which takes the room of the line that it deletes.
-  peerq::Consumer split(lines, [&](const peerq::Delivery& line, const std::stop_token& stop) {
-    auto step = peerq::Transaction().erase(line);
+  peerq::Consumer split(lines, [&](const peerq::Delivery& line) {
+    peerq::Transaction sends;
     std::istringstream text{std::string(line.body())};
     std::string word;
-    for (int i = 0; i < 8 && text >> word; ++i) step.send(words, word);
-    if (text.good()) step.send(lines, text.view().substr(static_cast<std::size_t>(text.tellg())));
-    node.transact(step, {.wait_for_room = true, .stop = stop}).value();
+    for (int i = 0; i < 8 && text >> word; ++i) sends.send(words, word);
+    if (text.good()) sends.send(lines, text.view().substr(static_cast<std::size_t>(text.tellg())));
+    return peerq::done_and(std::move(sends));  // deletes the line and sends these, in one transaction
   });
-  peerq::Consumer measure(
-      words, {.concurrency = 4}, [&](const peerq::Delivery& word, const std::stop_token& stop) {
-        const auto step = peerq::Transaction().erase(word).send(lengths, std::to_string(word.body().size()));
-        node.transact(step, {.wait_for_room = true, .stop = stop}).value();
-      });
+  peerq::Consumer measure(words, {.concurrency = 4}, [&](const peerq::Delivery& word) {
+    return peerq::done_and(peerq::Transaction().send(lengths, std::to_string(word.body().size())));
+  });
   std::atomic<int> letters = 0;
   peerq::Consumer add(
       lengths, [&](const peerq::Delivery& length) { letters += std::stoi(std::string(length.body())); });
