@@ -39,6 +39,7 @@ LIMITS = {
         "attempt_id": "up to attempt_id_size_max", "timeout": "at least timeout_min"},
     "ConsumerOptions": {
         "concurrency": "1 to concurrency_max", "prefetch": "0 to receive_messages_max",
+        "batch_size": "1 to batch_max", "batch_wait": "0 to batch_wait_max",
         "visibility_timeout": "visibility_timeout_min to visibility_timeout_max"},
     "NodeOptions": {
         "max_disk_bytes": "at least max_disk_bytes_min", "memory_budget": "at least memory_budget_min",
