@@ -6,6 +6,7 @@
 #include <ranges>
 #include <utility>
 
+#include "api/queue/outgoing.hpp"
 #include "api/queue/settle.hpp"
 #include "api/queue/transact.hpp"
 #include "consumer/driver.hpp"
@@ -30,10 +31,19 @@ RefusedTransaction::Cause cause_of_refusal(const Shipment& shipment, const Error
   return Access::state(shipment.work.front().jobs.front()->delivery)->back_pressure.cause();
 }
 
-bool sends_to(const FinishedWork& work, const Queue& queue) {
-  return std::ranges::any_of(Access::sends(*work.outcome.sends), [&queue](const auto& send) {
-    return Access::handle(send.queue)->id == Access::handle(queue)->id;
-  });
+/// Whether the work sends more to its own queue than it deletes.
+bool adds_to(const Queue& own, const FinishedWork& work) {
+  std::size_t messages = 0;
+  std::size_t sent_bytes = 0;
+  for (const auto& [target, message] : Access::sends(*work.outcome.sends)) {
+    if (Access::handle(target)->id != Access::handle(own)->id) continue;
+    ++messages;
+    sent_bytes += size_of(message.body, message.options);
+  }
+  std::size_t deleted_bytes = 0;
+  for (const HeldPtr& job : work.jobs)
+    deleted_bytes += size_of(job->delivery.body(), job->delivery.attributes());
+  return messages > work.jobs.size() || sent_bytes > deleted_bytes;
 }
 
 }  // namespace
@@ -84,14 +94,14 @@ void WorkerDriver::refused(Shipment shipment, const Error& error, SteadyTime sen
   Lock lock(mutex_);
   if (is_divided) {
     outbox_.divide(std::move(shipment), error.code);
-  } else if (lacks_room && !sends_to(shipment.work.front(), queue_)) {
+  } else if (lacks_room && !adds_to(queue_, shipment.work.front())) {
     const bool was_stopped = shipment.wait.stop_requested();
     outbox_.hold_back(std::move(shipment));
     if (was_stopped || !may_wait_for_room()) return_held_back(outbox_.take_waiting(), error);
   } else {
     outbox_.end(shipment, /*has_committed=*/false);
     if (lacks_room) {
-      // Only the jobs behind it can make room.
+      // If its own queue is the full one, only the jobs behind it can make room.
       return_held_back({std::move(shipment.work.front())}, error);
     } else if (fails_batch) {
       settle_refused(shipment.work.front(),
