@@ -28,6 +28,7 @@
  * - An event loop uses the `_start` forms, and polls peerq_call_fd.
  * - If each call into C is costly, read the results of a batch at once, with peerq_results_read,
  *   peerq_results_borrow_messages and peerq_results_message_field, and a record with peerq_record_read.
+ *   Read a message with peerq_message_packed_fields, and a listing with its option packed.
  * - Settle a failed job with PEERQ_FAIL, so that it is retried as in the other languages. */
 #ifndef PEERQ_H
 #define PEERQ_H
@@ -199,6 +200,10 @@ void peerq_record_read(const peerq_record* record, size_t count, const char** na
 const char* peerq_record_get(const peerq_record* record, const char* name, size_t* size);
 /** An item of one of the record's lists, such as "messages"; NULL past the end. It belongs to `record`. */
 const peerq_record* peerq_record_item(const peerq_record* record, const char* list, size_t index);
+/** For bindings: stores the value with this name of the list's first `count` items, or else NULL and 0.
+ * Returns how many of these items exist. Either array may be NULL. */
+size_t peerq_record_item_field(const peerq_record* record, const char* list, const char* name, size_t count,
+                               const char** values, size_t* sizes);
 void peerq_record_free(peerq_record* record);
 
 /** Opens or creates a data directory. Any number of processes may have it open at once.
@@ -300,7 +305,14 @@ const void* peerq_message_body(const peerq_message* message, size_t* size);
  * fields queue, cause, error, attempts and at_ms. */
 const peerq_record* peerq_message_fields(const peerq_message* message);
 const peerq_record* peerq_message_attributes(const peerq_message* message);
-/** The field receive_count, without the cost of building the record. */
+/** For bindings, whose calls are costly: those two records as one text each, which belongs to the message.
+ * The receipt is left out. Each field is `&NAME=VALUE`, in which a zero byte, `%`, `&` and `=` are written as
+ * `%00`, `%25`, `%26` and `%3D`. Each item of a list is an empty field with the list's name, followed by
+ * fields such as failures.cause. */
+const char* peerq_message_packed_fields(const peerq_message* message);
+const char* peerq_message_packed_attributes(const peerq_message* message);
+/** The fields id and receive_count, without the cost of building the record. */
+const char* peerq_message_id(const peerq_message* message);
 int64_t peerq_message_receive_count(const peerq_message* message);
 /** 0 once the lease has ended. */
 int64_t peerq_message_lease_left_ms(const peerq_message* message);
@@ -495,6 +507,9 @@ int peerq_consumer_ack(peerq_consumer* consumer, peerq_message* message, int wai
  * a message alone that this process has already settled. */
 int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                              peerq_error** error);
+/** The part of peerq_consumer_ack_later that never waits. Returns 1 if that was enough. Otherwise it returns
+ * 0, and the caller must still ack the message, which also reports any error. */
+int peerq_consumer_try_ack_later(peerq_consumer* consumer, peerq_message* message);
 /** A quick call that sends those deletes, releases what was received ahead, and ends with their answers. */
 int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** call, peerq_error** error);
 /** Sends the deletes that wait, and releases what was received ahead. It waits at most 100 ms for that, and
@@ -534,7 +549,8 @@ int peerq_reply(peerq_message* message, const void* body, size_t size, const pee
  * Reads a page of messages without leasing them. Its field `next` is the option `after` of the next page.
  * Options: after, max_messages (100 by default), with_body, stale_ok, and status (ready, delayed, in_flight
  * or parked). The page has the fields next (optional) and applied, and the list "messages", whose items are
- * like the record of peerq_queue_get. */
+ * like the record of peerq_queue_get. With the option packed, an item has only the fields body and packed.
+ * That has the others in the form of peerq_message_packed_fields, where an optional one may also be empty. */
 int peerq_queue_list(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                      peerq_error** error);
 /** The same for ready messages: grouped ones in send order, then the others by falling priority. It does not

@@ -1,8 +1,9 @@
 #include "peerq/message.hpp"
 
-#include <fmt/format.h>
-
 #include <array>
+#include <cstdint>
+#include <string>
+#include <string_view>
 
 #include "os/parsing.hpp"
 #include "peerq/engine/wording.hpp"
@@ -59,7 +60,14 @@ std::string to_uuid(const MessageId& id) {
 }
 
 std::string to_string(const MessageId& id) {
-  return fmt::format("{:016x}{:016x}", id.incarnation.value, id.sequence.value);
+  // The bindings call this for each message, and a format string takes several times as long.
+  constexpr std::string_view digits = "0123456789abcdef";
+  std::string text(32, '0');
+  auto out = text.begin();
+  for (const std::uint64_t half : {id.incarnation.value, id.sequence.value}) {
+    for (int shift = 60; shift >= 0; shift -= 4) *out++ = digits[(half >> shift) % 16];
+  }
+  return text;
 }
 
 Result<MessageId> parse_message_id(std::string_view text) {

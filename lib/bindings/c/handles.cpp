@@ -178,4 +178,16 @@ const peerq_record* peerq_record_item(const peerq_record* record, const char* li
   return items->second[index]->opaque();
 }
 
+size_t peerq_record_item_field(const peerq_record* record, const char* list, const char* name, size_t count,
+                               const char** values, size_t* sizes) {
+  std::size_t items = 0;
+  for (std::size_t i = 0; i < count; ++i) {
+    const peerq_record* const item = peerq_record_item(record, list, i);
+    const char* const value = peerq_record_get(item, name, sizes != nullptr ? &sizes[i] : nullptr);
+    if (values != nullptr) values[i] = value;
+    if (item != nullptr) ++items;
+  }
+  return items;
+}
+
 void peerq_record_free(peerq_record* record) { free_handle<RecordHandle>(record); }

@@ -199,6 +199,14 @@ struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
   std::atomic<bool> may_block{false};
 };
 
+/// Returns whether the delete was left to the consumer's window. It never waits.
+bool defer_ack(const ConsumerHandle& of, const MessageHandle& received) {
+  if (received.service != of.service || !of.worker->erase_later(of.loop, received.lease.delivery()))
+    return false;
+  received.lease.stop_keeping();
+  return true;
+}
+
 void ack_in_loop(peerq_consumer* consumer, peerq_message* message, bool may_wait, int wait_ms,
                  peerq_call** call) {
   auto& pending = output(call, "call");
@@ -207,8 +215,7 @@ void ack_in_loop(peerq_consumer* consumer, peerq_message* message, bool may_wait
   if (received.service != of.service)
     refuse_argument("message", "belongs to another service than the consumer");
   // `QuickCall` refuses a negative wait.
-  if (may_wait && wait_ms >= 0 && of.worker->erase_later(of.loop, received.lease.delivery()))
-    return received.lease.stop_keeping();
+  if (may_wait && wait_ms >= 0 && defer_ack(of, received)) return;
   QuickCall quick(of.service, CallState::Kind::settlement, wait_ms);
   received.lease.stop_keeping();
   auto answer = [complete = single_completion_of(quick.handle().state)](const Error& error) {
@@ -692,6 +699,15 @@ int peerq_consumer_ack(peerq_consumer* consumer, peerq_message* message, int wai
 int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                              peerq_error** error) {
   return guarded(error, [&] { ack_in_loop(consumer, message, /*may_wait=*/true, wait_ms, call); });
+}
+
+int peerq_consumer_try_ack_later(peerq_consumer* consumer, peerq_message* message) {
+  bool is_deferred = false;
+  guarded(nullptr, [&] {
+    is_deferred = defer_ack(use_handle<ConsumerHandle>(consumer, "consumer"),
+                            use_handle<MessageHandle>(message, "message"));
+  });
+  return is_deferred ? 1 : 0;
 }
 
 int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** call, peerq_error** error) {

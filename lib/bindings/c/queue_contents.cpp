@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <memory>
+#include <utility>
 #include <vector>
 
 #include "api/calls.hpp"
@@ -47,6 +49,20 @@ Options read_page_options(OptionReader& in) {
   in.flag("with_body", page.with_body);
   in.flag("stale_ok", page.stale_ok);
   return page;
+}
+
+/// Reads the remaining options of a listing, and returns the record of the page that `read` gets.
+template <class Read>
+std::unique_ptr<RecordHandle> page_record(std::string_view call, const peerq_queue* queue, OptionReader& in,
+                                          Read read) {
+  bool is_packed = false;
+  in.flag("packed", is_packed);
+  ListPage page = read(queue_for(call, queue, in)).value();
+  if (!is_packed) return make_record(page);
+  const std::vector<MessageSummary> messages = std::exchange(page.messages, {});
+  auto record = make_record(page);
+  RecordWriter(*record).put_packed("messages", messages);
+  return record;
 }
 
 /// An empty value, as from an unset variable, must not mean the same as none.
@@ -102,20 +118,20 @@ using namespace peerq::c;
 
 int peerq_queue_list(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                      peerq_error** error) {
-  return returning_record(page, "page", error, [&] {
+  return returning(page, "page", error, [&] {
     OptionReader in(options);
     auto listing = read_page_options<ListOptions>(in);
     listing.status = in.parsed("status", read_enumerator<MessageStatus>);
-    return queue_for("list", queue, in).list(listing);
+    return page_record("list", queue, in, [&](const Queue& of) { return of.list(listing); });
   });
 }
 
 int peerq_queue_peek(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                      peerq_error** error) {
-  return returning_record(page, "page", error, [&] {
+  return returning(page, "page", error, [&] {
     OptionReader in(options);
     const auto peeking = read_page_options<PeekOptions>(in);
-    return queue_for("peek", queue, in).peek(peeking);
+    return page_record("peek", queue, in, [&](const Queue& of) { return of.peek(peeking); });
   });
 }
 

@@ -4,7 +4,43 @@
 
 namespace peerq::c {
 
+namespace {
+
+constexpr std::size_t escape_size = 3;
+
+/// Returns the end of what it has written.
+char* write_escaped(char* out, std::string_view bytes) noexcept {
+  constexpr std::string_view digits = "0123456789ABCDEF";
+  for (const char each : bytes) {
+    const auto byte = static_cast<unsigned char>(each);
+    if (byte == '\0' || byte == '%' || byte == '&' || byte == '=') [[unlikely]] {
+      *out++ = '%';
+      *out++ = digits[byte / 16U];
+      *out++ = digits[byte % 16U];
+    } else {
+      *out++ = each;
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+void pack_field(std::string& text, std::string_view prefix, std::string_view name, std::string_view value) {
+  const std::size_t used = text.size();
+  const std::size_t most = escape_size * (prefix.size() + name.size() + value.size()) + 2;
+  text.resize_and_overwrite(used + most, [&](char* begin, std::size_t /*size*/) noexcept {
+    char* out = begin + used;
+    *out++ = '&';
+    out = write_escaped(write_escaped(out, prefix), name);
+    *out++ = '=';
+    return static_cast<std::size_t>(write_escaped(out, value) - begin);
+  });
+}
+
 void RecordWriter::put(std::string_view name, std::string_view text) const {
+  const bool is_body = prefix_.empty() && name == "body";
+  if (packed_ != nullptr && !is_body) return pack_field(*packed_, prefix_, name, text);
   record_.pairs.emplace_back(prefix_ + std::string(name), text);
 }
 
@@ -50,11 +86,26 @@ void RecordWriter::remove(std::string_view name) const {
   std::erase_if(record_.pairs, [&whole](const auto& pair) { return pair.first == whole; });
 }
 
+void RecordWriter::put_packed(std::string_view list, const std::vector<MessageSummary>& messages) const {
+  std::string text;
+  for (const MessageSummary& message : messages) {
+    const RecordWriter item = add_item(list);
+    item.record_.pairs.reserve(2);
+    text.clear();
+    describe(RecordWriter(item.record_, {}, &text), message);
+    item.put("packed", text);
+  }
+}
+
 RecordWriter RecordWriter::part(std::string_view name) const {
-  return RecordWriter(record_, prefix_ + std::string(name) + '.');
+  return RecordWriter(record_, prefix_ + std::string(name) + '.', packed_);
 }
 
 RecordWriter RecordWriter::add_item(std::string_view list) const {
+  if (packed_ != nullptr) {
+    put(list, "");
+    return part(list);
+  }
   auto& items = record_.lists[prefix_ + std::string(list)];
   RecordHandle& item = *items.emplace_back(std::make_unique<RecordHandle>());
   item.is_borrowed = true;
@@ -63,7 +114,6 @@ RecordWriter RecordWriter::add_item(std::string_view list) const {
 
 void describe(const RecordWriter& out, const Delivery& message) {
   out.put("id", message.id());
-  out.put("receipt", message.receipt());
   out.put("queue", message.queue_name());
   out.put("attempt", message.attempt());
   out.put("receive_count", message.receive_count());

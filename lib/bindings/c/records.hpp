@@ -19,9 +19,10 @@ namespace peerq::c {
 /// Adds fields to a record, and spells each type of value in one way.
 class RecordWriter {
  public:
-  /// Every name gets the prefix.
-  explicit RecordWriter(RecordHandle& record, std::string prefix = {})
-      : record_(record), prefix_(std::move(prefix)) {}
+  /// Every name gets the prefix. With `packed`, all fields but a message's body are appended to that text
+  /// instead, in the packed form of peerq.h.
+  explicit RecordWriter(RecordHandle& record, std::string prefix = {}, std::string* packed = nullptr)
+      : record_(record), prefix_(std::move(prefix)), packed_(packed) {}
 
   void put(std::string_view name, std::string_view text) const;
   void put(std::string_view name, const MessageId& id) const { put(name, to_string(id)); }
@@ -58,7 +59,10 @@ class RecordWriter {
   void put_fields(const Struct& result) const {
     detail::for_each_result_field(result, [this](const auto& field) { this->put_field(field); });
   }
+  /// A packed field stays.
   void remove(std::string_view name) const;
+  /// Appends an item with the fields `body` and `packed` to the list, for each message.
+  void put_packed(std::string_view list, const std::vector<MessageSummary>& messages) const;
 
   /// Returns a writer of the fields `name.FIELD`.
   RecordWriter part(std::string_view name) const;
@@ -87,6 +91,7 @@ class RecordWriter {
 
   RecordHandle& record_;
   const std::string prefix_;
+  std::string* const packed_;
 };
 
 template <detail::ListedResult Struct>
@@ -96,9 +101,12 @@ void describe(const RecordWriter& out, const Struct& result) {
 /// These records also have fields that their structs lack.
 void describe(const RecordWriter& out, const MessageSummary& message);
 void describe(const RecordWriter& out, const Explanation& explanation);
-/// These results are not structs.
+/// These results are not structs. A delivery is described without its receipt.
 void describe(const RecordWriter& out, const Delivery& message);
 void describe(const RecordWriter& out, const std::vector<ScheduleSummary>& schedules);
+
+/// Appends a field in the packed form of peerq.h. `prefix` goes before the name.
+void pack_field(std::string& text, std::string_view prefix, std::string_view name, std::string_view value);
 
 template <class Value>
 std::unique_ptr<RecordHandle> make_record(const Value& value) {

@@ -2,8 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <functional>
 #include <map>
+#include <string_view>
+#include <type_traits>
 
+#include "api/node_state.hpp"
 #include "api/queue/settle.hpp"
 #include "bindings/c/records.hpp"
 #include "consumer/settlement.hpp"
@@ -68,21 +73,29 @@ void check_items(const std::vector<Item>& items) {
   throw BadResult(error);
 }
 
-/// Null if `message` is not a message, or if there is no memory for its records.
-const peerq_record* record_of(const peerq_message* message, RecordHandle MessageHandle::* record) noexcept {
+/// Returns the pointer that `read` makes of the message. Null if it is not a message, or without memory.
+template <class Read>
+auto read_message(const peerq_message* message, Read read) noexcept {
   auto* const found = find_handle<MessageHandle>(message);
-  if (found == nullptr) return nullptr;
-  const auto fill = [found] {
-    const Attributes& attributes = found->lease.delivery().attributes();
-    found->attributes.pairs.assign(attributes.begin(), attributes.end());
-    const auto fields = make_record(found->lease.delivery());
-    found->fields.pairs = std::move(fields->pairs);
-    found->fields.lists = std::move(fields->lists);
-    found->attributes.is_borrowed = true;
-    found->fields.is_borrowed = true;
+  std::invoke_result_t<Read, MessageHandle&> value = nullptr;
+  if (found != nullptr) guarded(nullptr, [&] { value = read(*found); });
+  return value;
+}
+
+/// Makes no more of the message's record than this field needs.
+const char* field_of(const peerq_message* message, const char* name, std::size_t* size) noexcept {
+  const std::string_view wanted = name == nullptr ? "" : name;
+  if (wanted == "receipt") return peerq_record_get(peerq_message_fields(message), name, size);
+  if (wanted == "id") {
+    const char* const id = peerq_message_id(message);
+    store_optional(size, id == nullptr ? 0 : PEERQ_ID_SIZE - 1);
+    return id;
+  }
+  const auto details = [](MessageHandle& found) {
+    const auto fill = [&](RecordHandle& record) { describe(RecordWriter(record), found.lease.delivery()); };
+    return found.details.get(fill).opaque();
   };
-  const int code = guarded(nullptr, [&] { std::call_once(found->described, fill); });
-  return code == PEERQ_OK ? (found->*record).opaque() : nullptr;
+  return peerq_record_get(read_message(message, details), name, size);
 }
 
 }  // namespace
@@ -163,11 +176,59 @@ const void* peerq_message_body(const peerq_message* message, size_t* size) {
 }
 
 const peerq_record* peerq_message_fields(const peerq_message* message) {
-  return record_of(message, &MessageHandle::fields);
+  return read_message(message, [](MessageHandle& found) {
+    const auto fill = [&delivery = found.lease.delivery()](RecordHandle& record) {
+      describe(RecordWriter(record), delivery);
+      record.pairs.emplace(record.pairs.begin() + 1, "receipt", delivery.receipt());
+      record.is_borrowed = true;
+    };
+    return found.fields.get(fill).opaque();
+  });
 }
 
 const peerq_record* peerq_message_attributes(const peerq_message* message) {
-  return record_of(message, &MessageHandle::attributes);
+  return read_message(message, [](MessageHandle& found) {
+    const auto fill = [&attributes = found.lease.delivery().attributes()](RecordHandle& record) {
+      record.pairs.assign(attributes.begin(), attributes.end());
+      record.is_borrowed = true;
+    };
+    return found.attributes.get(fill).opaque();
+  });
+}
+
+const char* peerq_message_packed_fields(const peerq_message* message) {
+  return read_message(message, [](MessageHandle& found) {
+    const auto fill = [&](std::string& text) {
+      RecordHandle unused;
+      describe(RecordWriter(unused, {}, &text), found.lease.delivery());
+    };
+    return found.packed_fields.get(fill).c_str();
+  });
+}
+
+const char* peerq_message_packed_attributes(const peerq_message* message) {
+  return read_message(message, [](MessageHandle& found) {
+    const Delivery& delivery = found.lease.delivery();
+    const auto& parts = detail::Access::state(delivery)->parts;
+    if (!parts || parts->attributes.empty()) return "";
+    const auto fill = [&](std::string& text) {
+      // The map is costly, and differs only if the sender did not sort the keys or has repeated one.
+      const auto& stored = parts->attributes;
+      if (std::ranges::adjacent_find(stored, std::greater_equal(), &port::AttributeView::key) ==
+          stored.end()) {
+        for (const auto& [name, value] : stored) pack_field(text, {}, name, as_text(value));
+      } else {
+        for (const auto& [name, value] : delivery.attributes()) pack_field(text, {}, name, value);
+      }
+    };
+    return found.packed_attributes.get(fill).c_str();
+  });
+}
+
+const char* peerq_message_id(const peerq_message* message) {
+  return read_message(message, [](MessageHandle& found) {
+    return found.id.get([&](std::string& text) { text = to_string(found.lease.delivery().id()); }).c_str();
+  });
 }
 
 int64_t peerq_message_receive_count(const peerq_message* message) {
@@ -270,8 +331,8 @@ int peerq_results_borrow_messages(peerq_results* results, size_t count, peerq_me
 void peerq_results_message_field(const peerq_results* results, const char* name, size_t count,
                                  const char** values, size_t* sizes) {
   for (std::size_t i = 0; i < count; ++i) {
-    const peerq_record* const fields = peerq_message_fields(borrowed_message(results, i));
-    const char* const value = peerq_record_get(fields, name, sizes != nullptr ? &sizes[i] : nullptr);
+    const char* const value =
+        field_of(borrowed_message(results, i), name, sizes != nullptr ? &sizes[i] : nullptr);
     if (values != nullptr) values[i] = value;
   }
 }

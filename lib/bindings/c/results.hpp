@@ -1,10 +1,11 @@
 #pragma once
 // Received messages, and the results of batches.
 
+#include <atomic>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -42,15 +43,42 @@ class Lease {
 /// The queue that a message was received from.
 Queue queue_of(const Delivery& delivery);
 
+/// A value that is made at its first use, and then stays in place. It has no lock, which a fork could copy
+/// while it is held. **Thread** any.
+template <class T>
+class MadeOnUse {
+ public:
+  MadeOnUse() = default;
+  MadeOnUse(const MadeOnUse&) = delete;
+  MadeOnUse& operator=(const MadeOnUse&) = delete;
+  ~MadeOnUse() { delete value_.load(); }
+
+  /// `fill` takes an empty `T`. If threads run it at the same time, all get the value of the first.
+  template <class Fill>
+  T& get(Fill fill) {
+    T* known = value_.load();
+    if (known != nullptr) return *known;
+    auto made = std::make_unique<T>();
+    fill(*made);
+    return value_.compare_exchange_strong(known, made.get()) ? *made.release() : *known;
+  }
+
+ private:
+  std::atomic<T*> value_ = nullptr;
+};
+
 struct MessageHandle : HandleOf<peerq_message, Tag::message> {
   MessageHandle(SharedService of, Lease&& received) : service(std::move(of)), lease(std::move(received)) {}
 
   const SharedService service;
   const Lease lease;
-  /// The records are filled at their first use.
-  std::once_flag described;
-  RecordHandle fields;
-  RecordHandle attributes;
+  MadeOnUse<std::string> id;
+  MadeOnUse<RecordHandle> fields;
+  /// The fields without the receipt, which is costly to make and tells the library that the program has it.
+  MadeOnUse<RecordHandle> details;
+  MadeOnUse<RecordHandle> attributes;
+  MadeOnUse<std::string> packed_fields;
+  MadeOnUse<std::string> packed_attributes;
 };
 
 /// The outcome of one item of a batch.

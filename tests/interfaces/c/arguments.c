@@ -236,7 +236,12 @@ static void check_accessors(void* bad) {
   CHECK(peerq_log_fd(bad) == -1);
   CHECK(peerq_transaction_held_back(NULL) == 0);
   CHECK(peerq_transaction_too_large(NULL) == 0);
-  CHECK(peerq_message_receive_count(bad) == -1);
+  CHECK(peerq_message_receive_count(bad) == -1 && peerq_message_id(bad) == NULL);
+  CHECK(peerq_message_packed_fields(bad) == NULL && peerq_message_packed_attributes(bad) == NULL);
+  texts[0] = "stale";
+  size = 1;
+  CHECK(peerq_record_item_field(bad, NULL, NULL, 1, &texts[0], &size) == 0 && texts[0] == NULL && size == 0);
+  CHECK(peerq_consumer_try_ack_later(bad, bad) == 0);
   CHECK(peerq_message_cancelled(bad) == 0 && peerq_results_queues(bad, 0) == 0);
   peerq_topic_free(bad);
   peerq_log_free(bad);

@@ -68,7 +68,8 @@ static void check_worker(void) {
   for (char body[] = "a"; *body < 'u'; ++*body) {
     OK(peerq_consumer_next(consumer, &message, NULL, NULL, wait_limit_ms, &call, E));
     CHECK(body_is(message, body));
-    OK(peerq_consumer_ack_later(consumer, message, wait_limit_ms, &call, E));
+    if (*body % 2 == 0 || peerq_consumer_try_ack_later(consumer, message) == 0)
+      OK(peerq_consumer_ack_later(consumer, message, wait_limit_ms, &call, E));
     peerq_message_free(message);
   }
   OK(peerq_consumer_flush(consumer, wait_limit_ms, &call, E));

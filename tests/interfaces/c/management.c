@@ -34,6 +34,13 @@ static void check_pages(peerq_queue* queue) {
   CHECK(has(item, "status", "parked") && has(peerq_record_item(item, "failures", 0), "cause", "rejected"));
   peerq_record_free(page);
 
+  OK(peerq_queue_list(queue, WITH("status", "parked", "packed", "yes"), &page, E));
+  const char* packed[2];
+  CHECK(peerq_record_item_field(page, "messages", "packed", 2, packed, NULL) == 1 && packed[1] == NULL);
+  CHECK(strstr(packed[0], "&status=parked&") != NULL && strstr(packed[0], "&failures=&failures.") != NULL);
+  CHECK(peerq_record_count(peerq_record_item(page, "messages", 0)) == 2 && !strstr(packed[0], "&body="));
+  peerq_record_free(page);
+
   OK(peerq_queue_peek(queue, NULL, &page, E));
   item = peerq_record_item(page, "messages", 0);
   size_t size = 0;

@@ -31,6 +31,10 @@ void test_messages(void) {
   CHECK(is(keys[0], "Content-Type") && is(values[0], "text/plain") && sizes[0] == 10);
   CHECK(is(keys[1], "raw") && memcmp(values[1], "a\0b", 4) == 0 && sizes[1] == 3);
   CHECK(keys[2] == NULL && values[2] == NULL && sizes[2] == 0);
+  CHECK(is(peerq_message_id(message), id));
+  CHECK(is(peerq_message_packed_attributes(message), "&Content-Type=text/plain&raw=a%00b"));
+  const char* const packed = peerq_message_packed_fields(message);
+  CHECK(strstr(packed, "&group_id=g%00&") != NULL && strstr(packed, "&receipt=") == NULL);
   CHECK(peerq_record_get(attributes, "absent", &size) == NULL && size == 0);
   CHECK(peerq_message_lease_left_ms(message) <= 30000);
   OK(peerq_settle(message, PEERQ_ACK, NULL, E));

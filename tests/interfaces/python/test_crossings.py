@@ -1,4 +1,4 @@
-"""The number of calls into the C library does not grow with a batch."""
+"""The number of calls into the C library does not grow with a batch or a page, and a job makes few."""
 
 import collections
 import contextlib
@@ -116,6 +116,45 @@ class Batches(JobsCase):
             gc.collect()
         """).finish()
         self.assertEqual(output, "None 0:00:00 ''\n")
+
+
+class Jobs(JobsCase):
+    def test_a_field_takes_one_call_and_leaves_the_receipt_alone(self):
+        sent = self.jobs.send("job", attributes={"key": "value"})
+        job = self.jobs.receive()
+        with counting() as counts:
+            read = job.id, job.attributes, job.attribute_bytes, job.attempt, job.failure.attempts
+        self.assertEqual(read, (sent.id, {"key": "value"}, {"key": b"value"}, 1, 0))
+        self.assertEqual((counts.total(), counts["peerq_message_fields"]), (5, 0))
+        self.jobs.settle(job.receipt, "ack")
+
+    def test_quick_jobs_of_several_slots_keep_the_gil(self):
+        sent = self.jobs.send_batch(["job"] * 1_000)
+        seen = []
+        with counting() as counts:
+            self.jobs.work(lambda job: seen.append(job.id), idle_timeout=0, prefetch=250, concurrency=4)
+        self.assertEqual((sorted(seen), self.jobs.statistics().deleted), ([each.id for each in sent], 1_000))
+        releasing = {name: count for name, count in counts.items() if name.startswith("peerq_")
+                     and not getattr(_native.library, name)._flags_ & ctypes._FUNCFLAG_PYTHONAPI}
+        self.assertLess(sum(releasing.values()), len(sent), releasing)
+
+
+class Listings(JobsCase):
+    def test_a_page_takes_the_same_calls_whatever_its_length(self):
+        sent = self.jobs.send_batch([b"\0"] * 100, attributes={"key": "value"})
+        totals = []
+        for size in (2, 2, 99):  # The first one warms up.
+            with counting() as counts:
+                listed = [(job.id, job.body, job.attributes, job.last_error) for job in self.jobs.peek(size)]
+            self.assertEqual(listed, [(each.id, b"\0", {"key": "value"}, None) for each in sent[:size]])
+            totals.append(counts)
+        self.assertEqual(totals[1], totals[2])
+
+    def test_the_pages_of_a_long_listing_grow(self):
+        sent = self.jobs.send_many(["job"] * 3_500)
+        with counting() as counts:
+            self.assertEqual([job.id for job in self.jobs.list()], [each.id for each in sent])
+        self.assertEqual(counts["peerq_queue_list"], 7)
 
 
 if __name__ == "__main__":

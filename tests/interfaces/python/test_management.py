@@ -1,6 +1,7 @@
 """Listings, retries, schedules, requests, several queues and monitoring."""
 
 import asyncio
+import copy
 import dataclasses
 import pickle
 import sys
@@ -41,6 +42,32 @@ class Inspecting(JobsCase):
         self.assertEqual([each.last_error for each in listed], ["no paper", None, None, None])
         self.assertEqual(listed[1], dataclasses.replace(listed[1]))
 
+    def test_every_field_keeps_every_byte(self):
+        odd = "&id=%26%\0=é\n&failures=&failures.cause="
+        attributes = {"body": odd.encode(), "failures": bytes(range(256)), "id": b"\xff"}
+        sent = self.jobs.send(odd, attributes=attributes, group_id=odd, correlation_id=odd)
+        for reason in ("first", odd):
+            self.jobs.receive().reject(reason)
+            self.jobs.kick(sent)
+        for job in (self.jobs.peek()[0], self.jobs.get(sent), self.jobs.receive()):
+            self.assertEqual((job.id, job.text, job.group_id, job.correlation_id), (sent.id, odd, odd, odd))
+            self.assertEqual((job.attribute_bytes, job.attributes["body"]), (attributes, odd))
+            self.assertEqual(job.attributes["id"], "\udcff")
+            self.assertEqual([past.error for past in job.failure.history], ["first", odd])
+
+    def test_a_listed_message_is_a_plain_value_before_any_field_was_read(self):
+        sent = self.jobs.send("job", attributes={"k": "v"}, delay="1h", priority=3)
+        whole = self.jobs.get(sent)
+        views = (vars, repr, hash, dataclasses.asdict, dataclasses.replace, copy.copy, copy.deepcopy,
+                 lambda job: job, lambda job: vars(pickle.loads(pickle.dumps(job, 0))),
+                 lambda job: vars(pickle.loads(pickle.dumps(job))))
+        listed = [self.jobs.list()[0] for _ in views]
+        self.service.close()
+        for view, job in zip(views, listed):
+            self.assertEqual(view(job), view(whole))
+            self.assertRaises(dataclasses.FrozenInstanceError, setattr, job, "id", "other")
+        self.assertCountEqual(vars(listed[0]), whole.__dataclass_fields__)
+
     def test_a_listed_message_takes_few_calls(self):
         queue = self.service.queue("long")
         queue.send_batch(["job"] * 100)
@@ -52,7 +79,7 @@ class Inspecting(JobsCase):
         finally:
             sys.setprofile(None)
         self.assertEqual(count, 100)
-        self.assertLess(events.count("call") / count, 20)
+        self.assertLess(events.count("call") / count, 2)
 
     def test_a_listing_has_a_truth_value_a_length_and_indexes(self):
         self.assertFalse(self.jobs.list())

@@ -13,14 +13,17 @@ from ._fork import PerProcess
 from ._log import forward_unread_lines
 from ._member import Member
 from ._message import UNSTARTED, Message, give_back, receive_quick
-from ._native import Handle, create, invoke_quick, library
+from ._native import invoke, invoke_quick, library
 from ._options import Duration, duration_text, make_options
+from ._results import LoopHandle
 from ._turns import turns_of
 from ._unsettled import Marks, UnsettledWarning
 from ._warnings import warn
 
 _LONG_POLL = "20s"
 _RETRY_PAUSE_SECONDS = 0.25
+# For a `wait_ms` of 0.
+_next_at_once = library.bind("peerq_consumer_next", keeps_gil=True)
 
 
 class Consumer:
@@ -28,11 +31,12 @@ class Consumer:
 
     def __init__(self, queue: Member, idle_timeout: Duration | None, is_worker: bool,
                  **loop_options: object) -> None:
-        def open_loop() -> Handle:
+        def open_loop() -> LoopHandle:
             options = make_options({"wait": wait, "may_wait_longer": idle_timeout is None,
                                     "worker": is_worker, **loop_options})
-            return create(library.peerq_consumer_new, library.peerq_consumer_free, queue._handle.get(),
-                          options)
+            loop = LoopHandle(library.peerq_consumer_free)
+            invoke(library.peerq_consumer_new, queue._handle.get(), options, loop.output())
+            return loop
 
         wait = _LONG_POLL if idle_timeout is None else duration_text(idle_timeout, "idle_timeout")
         # The native consumer. Only this object owns it, so that its end releases a message received ahead.
@@ -70,7 +74,11 @@ class Consumer:
         while not self._shutdown.has_begun:
             try:
                 native = self._native.get()
-                message = receive_quick(quick_wait_ms(), library.peerq_consumer_next, native)
+                if native.is_window_open:
+                    native.is_window_open = False
+                    message = receive_quick(0, _next_at_once, native)
+                else:
+                    message = receive_quick(quick_wait_ms(), library.peerq_consumer_next, native)
                 if isinstance(message, Call):
                     with self._shutdown.limiting(message, at_once=True) as call:
                         message = call.wait()
@@ -139,7 +147,7 @@ class Consumer:
         if self._current and self._warning is not None:
             self._warning.moved_on(self._current)
 
-    def _adopt(self, message: Message, native: Handle) -> Message:
+    def _adopt(self, message: Message, native: LoopHandle) -> Message:
         try:
             # The library has warned that such a job may kill its process, so the line cannot wait.
             is_retry = library.peerq_message_receive_count(message._handle) > 1  # It is cheaper than a field.

@@ -10,7 +10,15 @@ from collections.abc import Callable
 
 from ._log import LogThread
 from ._native import Handle, NotCopyable, library
+from ._typing import TYPE_CHECKING, Generic
 from ._unsettled import GraceTimer
+
+if TYPE_CHECKING:
+    from typing import TypeVar
+
+    H = TypeVar("H", bound=Handle)
+else:
+    H = object
 
 _generation = 0
 
@@ -35,21 +43,21 @@ def this_process() -> tuple[int, int]:
     return os.getpid(), _generation
 
 
-class PerProcess(NotCopyable):
+class PerProcess(NotCopyable, Generic[H]):
     """A handle that `reopen` replaces at its first use in a forked child, or makes then if it is None.
 
     It has no lock, which another thread could hold at the fork. If two threads reopen at once, both use the
     handle that was stored first.
     """
 
-    def __init__(self, handle: Handle | None, reopen: Callable[[], Handle]) -> None:
+    def __init__(self, handle: H | None, reopen: Callable[[], H]) -> None:
         self._handles = {} if handle is None else {this_process(): handle}
         self._reopen = reopen
 
-    def existing(self) -> Handle | None:
+    def existing(self) -> H | None:
         return self._handles.get(this_process())
 
-    def get(self) -> Handle:
+    def get(self) -> H:
         handle = self._handles.get(this_process())
         return self._handles.setdefault(this_process(), self._reopen()) if handle is None else handle
 

@@ -15,9 +15,11 @@ from ._native import c_text, create, decode, invoke, library, record_items
 from ._options import (BATCH_MAX, Body, Duration, Option, check_count, duration_text, id_bytes, is_uuid,
                        make_options, to_bytes)
 from ._record import Record, fetch_record
-from ._typing import TYPE_CHECKING, Any, Self
+from ._typing import TYPE_CHECKING, Any, Self, T
 
-_PAGE_SIZE = 100
+# A page is as long as those before it together, within these bounds. A short listing then reads little ahead.
+_PAGE_SIZE_MIN = 100
+_PAGE_SIZE_MAX = 1_000
 
 if TYPE_CHECKING:
     import uuid
@@ -84,25 +86,29 @@ class QueueManagement(Member):
         return bool(removed)
 
     def _pages(self, function: Callable[..., int], kind: str, limit: int | None,
-               **options: object) -> Iterator[Record]:
-        """Iterates over "messages" or "groups". The first page is read now, so that errors come at once."""
-        def read_page(after: bytes | None, seen: int) -> Record:
-            options[f"max_{kind}"] = _PAGE_SIZE if limit is None else min(_PAGE_SIZE, limit - seen)
-            return self._read(function, after=after, **options)
+               read_items: Callable[[Record, int], builtins.list[T]], **options: object) -> Iterator[T]:
+        """Iterates over "messages" or "groups". The first page is read now, so that errors come at once.
 
-        def follow(page: Record) -> Iterator[Record]:
+        `read_items` takes a page, and the most items that it can have.
+        """
+        def read_page(after: bytes | None, seen: int) -> tuple[builtins.list[T], bytes | None]:
+            size = min(max(seen, _PAGE_SIZE_MIN), _PAGE_SIZE_MAX)
+            options[f"max_{kind}"] = size = size if limit is None else min(size, limit - seen)
+            page = self._read(function, after=after, **options)
+            return read_items(page, size), page.fields.get("next")
+
+        def follow(items: builtins.list[T], after: bytes | None) -> Iterator[T]:
             seen = 0
             while True:
-                items = page.items(kind)
                 seen += len(items)
                 yield from items
-                if seen == limit or "next" not in page.fields:
+                if seen == limit or after is None:
                     return
-                page = read_page(page.fields["next"], seen)
+                items, after = read_page(after, seen)
 
         if limit is not None:
             check_count(limit, f"max_{kind}")
-        return follow(read_page(None, 0))
+        return follow(*read_page(None, 0))
 
     def list(self, status: str | None = None, *, max_messages: int | None = None, with_body: bool = True,
              stale_ok: bool = False, timeout: Duration | None = None) -> views.Listing[views.MessageSummary]:
@@ -114,16 +120,15 @@ class QueueManagement(Member):
         The iterator can see changes that are made meanwhile. `if`, `len` and an index work on its remaining
         items. `len` reads them all, so count a large queue with `statistics`.
         """
-        records = self._pages(library.peerq_queue_list, "messages", max_messages, status=status,
-                              with_body=with_body, stale_ok=stale_ok, timeout=timeout)
-        return views.Listing(views.read_summary(record) for record in records)
+        return views.Listing(self._pages(library.peerq_queue_list, "messages", max_messages,
+                                         views.read_summaries, packed=True, status=status,
+                                         with_body=with_body, stale_ok=stale_ok, timeout=timeout))
 
     def peek(self, max_messages: int = 1, *, with_body: bool = True, stale_ok: bool = False,
              timeout: Duration | None = None) -> builtins.list[views.MessageSummary]:
         """Returns ready messages without leasing them: grouped ones first, then the others by priority."""
-        records = self._pages(library.peerq_queue_peek, "messages", max_messages, with_body=with_body,
-                              stale_ok=stale_ok, timeout=timeout)
-        return [views.read_summary(record) for record in records]
+        return list(self._pages(library.peerq_queue_peek, "messages", max_messages, views.read_summaries,
+                                packed=True, with_body=with_body, stale_ok=stale_ok, timeout=timeout))
 
     def get(self, id: MessageId, *, stale_ok: bool = False,
             timeout: Duration | None = None) -> views.MessageSummary:
@@ -261,9 +266,11 @@ class QueueManagement(Member):
     def list_groups(self, state: str | None = None, *, max_groups: int | None = None,
                     timeout: Duration | None = None) -> views.Listing[views.GroupSummary]:
         """Iterates over the groups by name: all of them, or those that are "parked" or "paused"."""
-        function = library.peerq_queue_list_groups
-        records = self._pages(function, "groups", max_groups, state=state, timeout=timeout)
-        return views.Listing(record.build(views.GroupSummary) for record in records)
+        def read_groups(page: Record, _: int) -> builtins.list[views.GroupSummary]:
+            return [record.build(views.GroupSummary) for record in page.items("groups")]
+
+        return views.Listing(self._pages(library.peerq_queue_list_groups, "groups", max_groups, read_groups,
+                                         state=state, timeout=timeout))
 
     def _change_group(self, function: Callable[..., int], group_id: object, timeout: object) -> None:
         data = id_bytes(group_id, "group_id")

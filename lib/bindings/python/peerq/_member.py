@@ -46,16 +46,16 @@ class ServiceState:
 class Member(Named):
     """A queue or a topic. Its `_kind` is the word for it in the names of the C functions."""
 
-    def __init__(self, service: ServiceState, name: str, handle: PerProcess) -> None:
+    def __init__(self, service: ServiceState, name: str, handle: PerProcess[Handle]) -> None:
         self.name = name
         self._service = service
         self._handle = handle
 
     @classmethod
     def _open(cls, service: ServiceState, name: str, function: Callable[..., int] | None, *arguments: object,
-              owner: PerProcess | None = None) -> Self:
+              owner: PerProcess[Handle] | None = None) -> Self:
         """`function` takes `owner`, or else the service. Without one, the member opens at its first use."""
-        def call(function: Callable[..., int], owner: PerProcess, *arguments: object) -> Handle:
+        def call(function: Callable[..., int], owner: PerProcess[Handle], *arguments: object) -> Handle:
             return interruptibly(create, function, free, owner.get(), encoded, *arguments)
 
         encoded = c_text(name, f"the {cls._kind} name")

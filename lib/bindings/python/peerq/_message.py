@@ -8,7 +8,7 @@ import contextlib
 import contextvars
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from ctypes import byref, c_size_t, c_void_p, create_string_buffer, string_at
+from ctypes import byref, c_size_t, c_void_p, create_string_buffer
 from datetime import datetime, timedelta, timezone
 
 from . import _lazy as views
@@ -16,10 +16,11 @@ from ._call import Call, Shutdown, awaitable, blocking, interruptibly, item_erro
 from ._errors import (BatchTooLarge, Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown,
                       check_batch, not_hiding)
 from ._json import decode_json
-from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
+from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes
 from ._options import Body, Duration, Option, iterate_limited, make_options, to_bytes
-from ._record import Record
-from ._results import BorrowedMessage, Outcomes, ReceivedMessages, take_handle
+from ._packed import packed_field, unpack, unpack_as_text
+from ._record import PackedRecord, Record
+from ._results import BorrowedMessage, BytePointer, LoopHandle, Outcomes, ReceivedMessages, take_handle
 from ._text import text_of
 from ._turns import turns_of
 from ._typing import TYPE_CHECKING, Any
@@ -223,16 +224,27 @@ class Message(Leased):
         # Its `with` block or its batch has left the ack to that transaction, which returns it on failure.
         self._left_to_transaction = False
         # Returns the native consumer of the loop that received the message, or None after that loop.
-        self._loop: Callable[[], Handle | None] = _no_referent
+        self._loop: Callable[[], LoopHandle | None] = _no_referent
         # Refers to the message's service, because a temporary one ends when it is garbage-collected.
         self._origin: object = None
         self._body = body
 
-    def _ack_quick(self, wait_ms: int, may_ack_later: bool = False) -> Call[None] | None:
-        """Returns the call if it is still running after `wait_ms`.
+    def _ack_later(self) -> bool:
+        """Returns whether the ack was left to the window.
 
-        Only a worker's own ack after a job may be left to its window. The program's are durable on return.
+        Only a worker's own ack after a job may be. The program's are durable on return.
         """
+        loop = self._loop()
+        if loop is None or self._consumer_shutdown.has_begun or not self._needs_plain_ack():
+            return False
+        self._is_handed_over = True
+        is_left: bool = library.peerq_consumer_try_ack_later(loop, self._handle) == 1
+        loop.is_window_open = is_left
+        self._settled |= is_left
+        return is_left
+
+    def _ack_quick(self, wait_ms: int) -> Call[None] | None:
+        """Returns the call if it is still running after `wait_ms`."""
         self._unattended.clear()
         self._is_handed_over = True
         loop = self._loop()
@@ -240,8 +252,7 @@ class Message(Leased):
         if loop is None or self._job or self._consumer_shutdown.has_begun:
             running = invoke_quick(library.peerq_settle_quick, self._handle, ACTIONS["ack"], None, wait_ms)
         else:
-            ack = library.peerq_consumer_ack_later if may_ack_later else library.peerq_consumer_ack
-            running = invoke_quick(ack, loop, self._handle, wait_ms)
+            running = invoke_quick(library.peerq_consumer_ack, loop, self._handle, wait_ms)
         if running is not None:
             return Call(self._read_ack, running)
         self._settled = True
@@ -318,26 +329,30 @@ class Message(Leased):
         await self._end_block_async(exception)
 
     def _end_block(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
+        if may_ack_later and exception is None and self._ack_later():
+            return
         try:
-            if call := self._leave_quick(exception, quick_wait_ms(), may_ack_later):
+            if call := self._leave_quick(exception, quick_wait_ms()):
                 with self._consumer_shutdown.limiting(call):
                     call.wait()
         except Error as error:
             self._leave_to_lease(error, exception)
 
     async def _end_block_async(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
+        if may_ack_later and exception is None and self._ack_later():
+            return
         try:
             async with turns_of(Message._leave):
-                if call := self._leave_quick(exception, 0, may_ack_later):
+                if call := self._leave_quick(exception, 0):
                     with self._consumer_shutdown.limiting(call):
                         await call.wait_async()
         except Error as error:
             self._leave_to_lease(error, exception)
 
-    def _leave_quick(self, exception: BaseException | None, wait_ms: int, later: bool) -> Call[None] | None:
-        """Returns None if the message was acked within `wait_ms`, or its ack was left for `later`."""
+    def _leave_quick(self, exception: BaseException | None, wait_ms: int) -> Call[None] | None:
+        """Returns None if the message was acked within `wait_ms`."""
         is_plain = exception is None and self._needs_plain_ack()
-        return self._ack_quick(wait_ms, later) if is_plain else self._leave(exception)
+        return self._ack_quick(wait_ms) if is_plain else self._leave(exception)
 
     def _leave(self, exception: BaseException | None) -> Call[None]:
         if self._settled or self._is_left_to_worker():
@@ -407,7 +422,13 @@ class Message(Leased):
         handle = self._handle
         if isinstance(handle, BorrowedMessage):
             return decode(handle.field(name))
-        return decode(read_bytes(library.peerq_record_get, library.peerq_message_fields(handle), name))
+        if name == b"receipt":
+            return decode(read_bytes(library.peerq_record_get, library.peerq_message_fields(handle), name))
+        return decode(packed_field(library.peerq_message_packed_fields(handle) or b"", name))
+
+    def _packed_attributes(self) -> bytes:
+        handle = self._handle
+        return library.peerq_message_packed_attributes(handle) or b""
 
     def __repr__(self) -> str:
         return f"<peerq.Message {self.id} of {self.queue_name!r}, {len(self._body)} bytes>"
@@ -431,16 +452,17 @@ class Message(Leased):
     @property
     def attributes(self) -> dict[str, str]:
         """The attributes as text. `attribute_bytes` has binary values."""
-        return {name: decode(value) for name, value in self.attribute_bytes.items()}
+        return unpack_as_text(self._packed_attributes())
 
     @property
     def attribute_bytes(self) -> dict[str, bytes]:
-        handle = self._handle
-        return dict(record_items(library.peerq_message_attributes(handle)))
+        return unpack(self._packed_attributes())
 
     @property
     def id(self) -> str:
-        return self._lookup(b"id")
+        handle = self._handle
+        text: bytes | None = library.peerq_message_id(handle) if isinstance(handle, Handle) else None
+        return text.decode() if text else self._lookup(b"id")
 
     @property
     def receipt(self) -> str:
@@ -527,7 +549,7 @@ class Message(Leased):
     def failure(self) -> views.Failure:
         """All that is known of the message's failures, including their history."""
         handle = self._handle
-        return views.read_failure(Record(library.peerq_message_fields(handle), handle))
+        return views.read_failure(PackedRecord(library.peerq_message_packed_fields(handle) or b""))
 
     @property
     def lease_left(self) -> timedelta:
@@ -695,13 +717,13 @@ def receive_quick(wait_ms: int, function: Callable[..., int],
                   *arguments: object) -> Message | Call[Message | None] | None:
     """Returns what was received, or the call if it is still running after `wait_ms`."""
     handle = Handle(library.peerq_message_free)
-    body = c_void_p()
+    body = BytePointer()
     size = c_size_t()
     try:
         running = invoke_quick(function, *arguments, handle.output(), byref(body), byref(size), wait_ms)
         if running is not None:
             return Call(take_message, running)
-        return Message(handle, string_at(body, size.value)) if body else None
+        return Message(handle, body[:size.value]) if body else None
     except BaseException:
         if handle:  # Ctrl-C came during the wait.
             give_back(handle)

@@ -31,7 +31,8 @@ PROTOTYPES = {
     "declare_queue": "i:psppp", "open_queue": "i:pspp", "delete_queue": "i:pspp", "list_queues": "i:pppp",
     "queue_options": "i:ppp", "queue_statistics": "i:ppp", "queue_purge": "i:ppp", "queue_pause": "i:pp",
     "queue_resume": "i:pp", "queue_free": "v:p", "settle_receipt": "i:psipp", "queue_option_forms": "i:pp",
-    "message_body": "p:pp", "message_fields": "p:p", "message_attributes": "p:p",
+    "message_body": "p:pp", "message_fields": "p:p", "message_id": "s:p", "message_packed_fields": "s:p",
+    "message_packed_attributes": "s:p", "record_item_field": "z:psszpp",
     "message_receive_count": "l:p", "message_lease_left_ms": "l:p", "message_free": "v:p",
     "results_count": "z:p", "results_error": "p:pz", "results_id": "s:pz", "results_deduplicated": "i:pz",
     "results_take_message": "p:pz", "results_free": "v:p",
@@ -42,7 +43,7 @@ PROTOTYPES = {
     "transaction_start": "i:pppp",
     "send_quick": "i:ppzpppipp", "receive_quick": "i:pppppipp", "settle_quick": "i:pipipp",
     "consumer_new": "i:pppp", "consumer_next": "i:ppppipp", "consumer_ack": "i:ppipp", "consumer_free": "v:p",
-    "consumer_ack_later": "i:ppipp", "consumer_flush": "i:pipp",
+    "consumer_try_ack_later": "i:pp", "consumer_flush": "i:pipp",
     "call_fd": "i:p", "call_finish": "i:ppp", "call_cancel": "v:p", "call_stop": "v:p", "call_free": "v:p",
     "record_item": "p:psz", "results_record": "p:pz", "transaction_done": "i:pppp",
     "send_many_start": "i:ppppzppp", "receive_from_start": "i:ppzppp", "request_start": "i:ppzppp",
@@ -68,14 +69,22 @@ PROTOTYPES = {
 # Converting an argument to its declared type costs more than passing it. These calls are made per message,
 # so only this many of their parameters are declared. Never pass an address to the others as a Python int.
 _DECLARED_PARAMETERS = {"send_quick": 3, "receive_quick": 0, "settle_quick": 0, "consumer_next": 0,
-                        "consumer_ack": 0, "consumer_ack_later": 0}
+                        "consumer_ack": 0, "consumer_try_ack_later": 0, "message_id": 0, "message_free": 0,
+                        "message_packed_fields": 0, "message_packed_attributes": 0,
+                        "message_receive_count": 0}
+# The functions whose names begin like this are short and never wait, so they keep the GIL. Releasing it would
+# switch to another thread at each call, which costs more than a whole job.
+_NEVER_WAITING = ("message_", "record_", "error_", "options_", "call_fd", "consumer_try_ack_later")
 
 
 class _Library(ctypes.CDLL):
     """Binds each function at its first use, because a program calls only a few."""
 
     def __getitem__(self, name: str) -> Any:
-        function = super().__getitem__(name)
+        return self.bind(name, keeps_gil=name.removeprefix("peerq_").startswith(_NEVER_WAITING))
+
+    def bind(self, name: str, keeps_gil: bool) -> Any:
+        function: Any = ctypes.PYFUNCTYPE(c_int)((name, self)) if keeps_gil else super().__getitem__(name)
         short_name = name.removeprefix("peerq_")
         if prototype := PROTOTYPES.get(short_name):
             function.restype = _TYPES[prototype[0]]
@@ -84,13 +93,13 @@ class _Library(ctypes.CDLL):
         return function
 
 
-def _load() -> ctypes.CDLL:
+def _load() -> _Library:
     """Loads the library that PEERQ_LIBRARY names, or else the wheel's, or else the system's."""
     bundled = os.path.join(os.path.dirname(os.path.abspath(__file__)), "libraries", SONAME)
     path = os.environ.get("PEERQ_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
     try:
         loaded = _Library(path)
-        getattr(loaded, "peerq_record_read")  # An older library lacks it.
+        getattr(loaded, "peerq_record_item_field")  # An older library lacks it.
     except (OSError, AttributeError) as error:
         raise ImportError(f"cannot load peerq's C library: {error}. Install peerq's wheel, "
                           f"or set PEERQ_LIBRARY to the path of {SONAME}") from None
@@ -211,7 +220,7 @@ def c_text(text: str | bytes, what: str) -> bytes:
 
 def decode(value: bytes) -> str:
     """Decodes a name or an id. Bytes that are not UTF-8 are restored when the text is passed back."""
-    return value.decode(errors="surrogateescape")
+    return value.decode("utf-8", "surrogateescape")
 
 
 def read_bytes(function: Callable[..., int | None], *arguments: object) -> bytes:
@@ -222,7 +231,7 @@ def read_bytes(function: Callable[..., int | None], *arguments: object) -> bytes
 
 
 @functools.lru_cache(maxsize=32)
-def _field_names(*names: bytes) -> tuple[str, ...]:
+def field_names(*names: bytes) -> tuple[str, ...]:
     """Most items of a list have the same names."""
     return tuple(map(decode, names))
 
@@ -237,4 +246,4 @@ def record_items(record: Handle | int) -> Iterator[tuple[str, bytes]]:
         addresses = (c_void_p * count).from_buffer(pointers)
         values = [value if len(value) == size else ctypes.string_at(address, size)
                   for value, address, size in zip(values, addresses[:], sizes[:])]
-    return zip(_field_names(*names[:]), values)
+    return zip(field_names(*names[:]), values)

@@ -119,7 +119,7 @@ def encode_messages(method: str, messages: Iterable[Body | Outgoing], *,
     return bodies, options
 
 
-def start_batch(read: Callable[[Handle], T], function: Callable[..., int], target: PerProcess,
+def start_batch(read: Callable[[Handle], T], function: Callable[..., int], target: PerProcess[Handle],
                 bodies: list[bytes], each: list[Handle | None], options: Mapping[str, object]) -> Call[T]:
     """Starts to send or publish what `encode_messages` has returned."""
     count = len(bodies)

@@ -8,6 +8,7 @@ from datetime import datetime, timedelta, timezone
 
 from ._call import interruptibly, item_error
 from ._native import Handle, create, decode, library, record_items
+from ._packed import packed_field, packed_items, unpack
 from ._typing import Any, T
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -39,14 +40,14 @@ class Record:
     """A record, and the handle that owns it."""
 
     def __init__(self, pointer: Handle | int, owner: object) -> None:
-        self._pointer = pointer
+        self.pointer = pointer
         self._owner = owner
         self.fields = dict(record_items(pointer))
 
     def items(self, name: str) -> list[Record]:
         """Returns one of the record's lists."""
         found: list[Record] = []
-        while pointer := library.peerq_record_item(self._pointer, name.encode(), len(found)):
+        while pointer := library.peerq_record_item(self.pointer, name.encode(), len(found)):
             found.append(Record(pointer, self._owner))
         return found
 
@@ -68,6 +69,29 @@ class Record:
         made = object.__new__(kind)  # The `__init__` of a frozen dataclass takes as long as all of the above.
         vars(made).update(given)
         return made
+
+
+class PackedRecord(Record):
+    """A record that was given in the packed form."""
+
+    def __init__(self, packed: bytes) -> None:
+        self._packed = packed
+        self.fields = unpack(packed)
+
+    def items(self, name: str) -> list[Record]:
+        return [PackedRecord(item) for item in packed_items(self._packed, name.encode())]
+
+
+def packed_reader(name: str, annotation: str) -> Callable[[bytes], object]:
+    """Returns a function that reads one field of a packed message, as `Record.read` does."""
+    field, convert, is_optional = _reader(name, annotation)
+    key = field.encode()
+
+    def read(packed: bytes) -> object:
+        value = packed_field(packed, key)
+        return None if is_optional and not value else convert(value)
+
+    return read
 
 
 def fetch_record(function: Callable[..., int], *arguments: object) -> Record:

@@ -6,9 +6,10 @@ from ctypes import POINTER, c_char, c_char_p, c_int, c_size_t, c_void_p
 
 from ._errors import Error, check_batch
 from ._native import Handle, NotCopyable, error_from, invoke, library
-from ._typing import T
+from ._typing import Any, T
 
-_BytePointer = POINTER(c_char)
+# A slice of it is `bytes`, which type checkers do not know.
+BytePointer: Any = POINTER(c_char)
 
 
 class Outcomes:
@@ -40,11 +41,27 @@ class _Values:
     """The arrays in which a C function stores the address and the size of a value for each message."""
 
     def __init__(self, count: int) -> None:
-        self.pointers = (_BytePointer * count)()
+        self.pointers = (BytePointer * count)()
         self.sizes = (c_size_t * count)()
 
     def copy(self) -> list[bytes]:
         return [pointer[:size] if size else b"" for pointer, size in zip(self.pointers, self.sizes[:])]
+
+
+def read_packed_page(page: Handle | int, most: int) -> tuple[list[bytes], list[bytes]]:
+    """Returns the packed fields and the bodies of a listing's page, which has at most `most` messages."""
+    packed: Any = (c_char_p * most)()
+    count = library.peerq_record_item_field(page, b"messages", b"packed", most, packed, None)
+    bodies = _Values(count)
+    library.peerq_record_item_field(page, b"messages", b"body", count, bodies.pointers, bodies.sizes)
+    return packed[:count], bodies.copy()
+
+
+class LoopHandle(Handle):
+    """The native consumer of one loop."""
+
+    # Its last ack was left to the window, so its next message has probably arrived.
+    is_window_open = False
 
 
 class ReceivedMessages(NotCopyable):

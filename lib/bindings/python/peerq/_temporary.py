@@ -9,6 +9,7 @@ import weakref
 
 from ._errors import Error
 from ._fork import PerProcess, at_worker_exit
+from ._native import Handle
 from ._options import Duration, Option, duration_seconds
 from ._service import Service, close_handle, directory_opener, finish_log
 
@@ -26,7 +27,7 @@ class _Directory:
 
         self._remove_tree = shutil.rmtree  # It cannot be imported while the interpreter exits.
         self._process = os.getpid()
-        self._service: PerProcess | None = None
+        self._service: PerProcess[Handle] | None = None
         self.path = os.path.abspath(tempfile.mkdtemp(prefix="peerq-"))
         _directories.add(self)
 

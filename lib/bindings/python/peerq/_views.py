@@ -10,12 +10,14 @@ import itertools
 import json
 import operator
 import typing
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from ._native import decode
-from ._record import Record
+from ._packed import packed_part, unpack
+from ._record import PackedRecord, Record, packed_reader
+from ._results import read_packed_page
 from ._text import text_of
 
 T = typing.TypeVar("T")
@@ -94,8 +96,31 @@ class Failure:
     history: tuple[PastFailure, ...]
 
 
+class _PackedFields:
+    """The base of a dataclass whose instances may get each field from `_packed`, at its first use."""
+
+    __slots__ = ("_packed", "__dict__", "__weakref__")
+    if typing.TYPE_CHECKING:  # `typing.get_type_hints` would take it for a field.
+        _packed: bytes
+
+
+class _ReadOnUse:
+    """A field of such a class. Once the instance has a value, Python no longer asks this descriptor."""
+
+    def __init__(self, name: str, read: Callable[[bytes], object]) -> None:
+        self._name = name
+        self._read = read
+
+    def __get__(self, instance: _PackedFields | None, kind: type | None = None) -> object:
+        if instance is None:
+            return self
+        value = self._read(instance._packed)
+        object.__setattr__(instance, self._name, value)
+        return value
+
+
 @dataclass(frozen=True, repr=False)
-class MessageSummary:
+class MessageSummary(_PackedFields):
     """A message that was read without a lease. Its `status` is ready, delayed, in_flight or parked."""
 
     id: str
@@ -118,6 +143,18 @@ class MessageSummary:
     is_dead_letter: bool
     applied: int = field(compare=False)
     unique_key: str | None
+
+    if not typing.TYPE_CHECKING:
+        @property
+        def __dict__(self):
+            """`vars`, copies and pickles have all the fields, and not the packed form."""
+            if hasattr(self, "_packed"):
+                for name in MessageSummary.__dataclass_fields__:
+                    getattr(self, name)
+            return super().__dict__
+
+        def __getstate__(self):
+            return vars(self)
 
     def __repr__(self) -> str:
         error = f", last_error={self.last_error!r}" if self.last_error else ""
@@ -342,6 +379,30 @@ def read_failure(record: Record) -> Failure:
 
 def read_summary(record: Record) -> MessageSummary:
     return record.build(MessageSummary, attribute_bytes=record.attributes(), failure=read_failure(record))
+
+
+def _read_summary_fields_on_use() -> None:
+    readers: dict[str, Callable[[bytes], object]] = {
+        "attribute_bytes": lambda packed: unpack(packed_part(packed, b"attribute")),
+        "failure": lambda packed: read_failure(PackedRecord(packed)),
+    }
+    for name, annotation in MessageSummary.__annotations__.items():
+        setattr(MessageSummary, name, _ReadOnUse(name, readers.get(name) or packed_reader(name, annotation)))
+
+
+_read_summary_fields_on_use()
+
+
+def read_summaries(page: Record, count: int) -> list[MessageSummary]:
+    """`page` has at most `count` messages. They share no memory with it, or with each other."""
+    summaries = []
+    make, assign = object.__new__, object.__setattr__
+    for packed, body in zip(*read_packed_page(page.pointer, count)):
+        summary = make(MessageSummary)
+        assign(summary, "_packed", packed)
+        assign(summary, "body", body)
+        summaries.append(summary)
+    return summaries
 
 
 def read_explanation(record: Record) -> Explanation:

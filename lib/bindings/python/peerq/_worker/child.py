@@ -56,7 +56,7 @@ class Assignment(NamedTuple):
     timeout: float
     body: bytes
     fields: dict[str, bytes]
-    attributes: dict[str, bytes]
+    packed_attributes: bytes
 
 
 class Reply(NamedTuple):
@@ -123,9 +123,8 @@ class ForwardedMessage(Message):
     def _lookup(self, name: bytes) -> str:
         return decode(self._assignment.fields.get(name.decode(), b""))
 
-    @property
-    def attribute_bytes(self) -> dict[str, bytes]:
-        return dict(self._assignment.attributes)
+    def _packed_attributes(self) -> bytes:
+        return self._assignment.packed_attributes
 
     @property
     def failure(self) -> peerq.Failure:

@@ -209,7 +209,7 @@ class ChildWorker(ThreadWorker):
         self._assigned.add(slot)
         try:
             connection.send(Assignment(job.number, self._settings.timeout, message.body, fields,
-                                       message.attribute_bytes))
+                                       message._packed_attributes()))
             connection.recv()
             has_started = True
             while (request := connection.recv())[0] == "call":

@@ -37,6 +37,9 @@ _LOOKUP_SECONDS = 10
 # With an `idle_timeout` of 0, a free slot would otherwise spin while another one runs a job.
 EMPTY_PAUSE_SECONDS = 0.05
 _PREFETCH_MAX = 1_000
+# A slot with quick jobs offers the GIL between two of them this often. Otherwise Python would take it in the
+# middle of a job, which then seems slow enough to close the window.
+_YIELD_SECONDS = 0.001
 
 
 class Settings:
@@ -294,6 +297,7 @@ class ThreadWorker(Worker):
         self._wakeups: SimpleQueue[None] = SimpleQueue()
         # Ends the pause of free slots, so that `work` returns as soon as the last job is done.
         self._slot_ended = threading.Condition()
+        self._yield_at = 0.0
 
     @abc.abstractmethod
     def _run_job(self, slot: int, job: Job) -> FailOptions | None:
@@ -335,8 +339,10 @@ class ThreadWorker(Worker):
                     self._process(slot, message)
                     self._busy.remove(slot)
                     del message  # If it was left to a transaction, this would keep its lease alive.
-                    if is_greenlet:  # While the window has messages, nothing else lets the others run.
+                    # While the window has messages, nothing else lets the others run.
+                    if is_greenlet or (self._settings.concurrency > 1 and time.monotonic() > self._yield_at):
                         time.sleep(0)
+                        self._yield_at = time.monotonic() + _YIELD_SECONDS
             except BaseException as error:
                 self._stop_with(error)
             with self._slot_ended:
