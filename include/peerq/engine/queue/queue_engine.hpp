@@ -275,6 +275,7 @@ void QueueEngine<T>::apply(LogIndex index, const EntryView& entry, Effects& effe
 
 template <Tables T>
 void QueueEngine<T>::write_back() {
+  state_.attempts.write_back();
   std::size_t ids_left = limits::deduplication_budget;
   for (detail::QueueContext* queue : state_.queues.touched_by_id()) {
     if (!queue->erased) {

@@ -47,6 +47,7 @@ class Receiver {
         queues_(state.queues),
         timers_(state.timers),
         groups_(state.groups),
+        attempts_(state.attempts),
         messages_(state.messages),
         holders_(state.holders),
         dead_letters_(state.dead_letters),
@@ -70,7 +71,9 @@ class Receiver {
 #endif
     fill_batch(*queue, batch);
     end_batch(*queue);
-    if (remembered && !reply.grants.empty()) remember_attempt(*queue, command, reply, batch.token);
+    if (!remembered || reply.grants.empty()) return;
+    queue->row.last_attempt_token = batch.token;
+    attempts_.add({queue->id, batch.token}, as_text(command.attempt_id), reply.grants);
   }
 
   /// Takes each message from the queue that has delivered the least relative to its weight; ties go to the
@@ -486,32 +489,16 @@ class Receiver {
   /// Returns the live leases of an earlier receive with the same attempt id, without extending them (S21).
   /// Returns false if there are none.
   bool replay_attempt(QueueContext& queue, const Receive& command, Reply& reply) {
-    const AttemptIdRow::Key id{queue.id, std::string(as_text(command.attempt_id))};
-    const auto newest = tables_.template find<AttemptIdRow>(id);
-    if (!newest) return false;
-    const auto attempt = tables_.template find<AttemptRow>({queue.id, newest->token});
-    if (!attempt) throw_corrupt("an attempt id refers to a missing attempt", {queue.id, {}});
-    for (const Sequence sequence : attempt->leased) {
+    const auto attempt = attempts_.find(queue.id, as_text(command.attempt_id));
+    if (!attempt) return false;
+    for (const Sequence sequence : attempt->row.leased) {
       const MessageKey key{queue.id, sequence};
       const auto row = lifecycle_.current(queue, key);
-      const bool live = row && row->state == MessageState::in_flight && row->attempt_token == newest->token;
+      const bool live =
+          row && row->state == MessageState::in_flight && row->attempt_token == attempt->key.token;
       if (live) messages_.fill_grant(reply.grants.emplace_back(), key, *row);
     }
     return !reply.grants.empty();
-  }
-
-  void remember_attempt(QueueContext& queue, const Receive& command, const Reply& reply,
-                        std::uint64_t token) {
-    queue.row.last_attempt_token = token;
-    AttemptRow attempt;
-    attempt.attempt_id = std::string(as_text(command.attempt_id));
-    attempt.leased.reserve(reply.grants.size());
-    for (const Grant& grant : reply.grants) attempt.leased.push_back(grant.lease.sequence);
-    tables_.template insert<AttemptRow>({queue.id, token}, attempt);
-    const AttemptIdRow::Key id{queue.id, attempt.attempt_id};
-    // An older attempt with this id remains only if a purge ended its leases.
-    const bool stored = tables_.template find<AttemptIdRow>(id).has_value();
-    write_row<AttemptIdRow>(tables_, stored, id, AttemptIdRow{token});
   }
 
   T& tables_;
@@ -519,6 +506,7 @@ class Receiver {
   QueueCache<T>& queues_;
   Timers<T>& timers_;
   Groups<T>& groups_;
+  Attempts<T>& attempts_;
   Messages<T>& messages_;
   Holders<T>& holders_;
   DeadLetters<T>& dead_letters_;

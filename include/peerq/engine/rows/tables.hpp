@@ -100,6 +100,13 @@ void write_row(T& tables, bool stored, const typename Row::Key& key, const Row& 
   tables.template insert<Row>(key, row);
 }
 
+/// Stands for an update that is left out because the same entry changes the row again. Tables with a digest
+/// still count it: the digest sums all changes, and peers of different releases compare it.
+template <class Row, class T>
+void skip_update(T& tables, const typename Row::Key& key, const Row& row) {
+  if constexpr (requires { tables.digest(); }) tables.template digest_update<Row>(key, row);
+}
+
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine

@@ -64,6 +64,11 @@ class DeltaTables {
     digest_.put<Row>(key, row);
     active_->update<Row>(key, row);
   }
+  /// See `engine::detail::skip_update`.
+  template <class Row>
+  void digest_update(const typename Row::Key& key, const Row& row) noexcept {
+    digest_.put<Row>(key, row);
+  }
   template <class Row>
   void erase(const typename Row::Key& key) {
     digest_.erase<Row>(key);

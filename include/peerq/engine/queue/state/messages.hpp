@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/state/attempts.hpp"
 #include "peerq/engine/queue/state/entry_context.hpp"
 #include "peerq/engine/queue/state/groups.hpp"
 #include "peerq/engine/queue/state/helpers.hpp"
@@ -35,9 +36,14 @@ namespace detail {
 template <Tables T>
 class Messages {
  public:
-  Messages(T& tables, const EntryContext& entry, Timers<T>& timers, Groups<T>& groups,
-           Outcomes<T>& outcomes) noexcept
-      : tables_(tables), entry_(entry), timers_(timers), groups_(groups), outcomes_(outcomes) {}
+  Messages(T& tables, const EntryContext& entry, Timers<T>& timers, Groups<T>& groups, Outcomes<T>& outcomes,
+           Attempts<T>& attempts) noexcept
+      : tables_(tables),
+        entry_(entry),
+        timers_(timers),
+        groups_(groups),
+        outcomes_(outcomes),
+        attempts_(attempts) {}
 
   /// Removes the index rows and the count of the message's current state. The caller must then enter another
   /// state, move the message or discard it.
@@ -332,7 +338,7 @@ class Messages {
       case MessageState::in_flight:
         tables_.template erase<LeaseDueRow>({row.deadline, key.queue, key.sequence});
         if (row.remembers_id) tables_.template erase<MessageDeduplicationRow>(key);
-        if (row.attempt_token != 0) remove_from_attempt(queue, key.sequence, row.attempt_token);
+        if (row.attempt_token != 0) attempts_.remove({queue.id, row.attempt_token}, key.sequence);
         if (row.session.value != 0) {
           tables_.template erase<SessionLeaseRow>({row.session, queue.id, key.sequence});
         }
@@ -374,24 +380,12 @@ class Messages {
     tables_.template erase<MessageRow>(key);
   }
 
-  /// Removes an ended lease from its `AttemptRow`, and erases the row with the last lease (S21).
-  void remove_from_attempt(QueueContext& queue, Sequence sequence, std::uint64_t token) {
-    const AttemptRow::Key key{queue.id, token};
-    auto attempt = tables_.template find<AttemptRow>(key);
-    if (!attempt) throw_corrupt("a lease refers to a missing attempt", {queue.id, sequence});
-    std::erase(attempt->leased, sequence);
-    if (!attempt->leased.empty()) return tables_.template update<AttemptRow>(key, *attempt);
-    tables_.template erase<AttemptRow>(key);
-    const AttemptIdRow::Key id{queue.id, attempt->attempt_id};
-    const auto newest = tables_.template find<AttemptIdRow>(id);
-    if (newest && newest->token == token) tables_.template erase<AttemptIdRow>(id);
-  }
-
   T& tables_;
   const EntryContext& entry_;
   Timers<T>& timers_;
   Groups<T>& groups_;
   Outcomes<T>& outcomes_;
+  Attempts<T>& attempts_;
 };
 
 }  // namespace detail

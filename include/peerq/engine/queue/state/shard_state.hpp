@@ -4,6 +4,7 @@
 #include "peerq/base/header_begin.ipp"
 
 // IWYU pragma: begin_exports
+#include "peerq/engine/queue/state/attempts.hpp"
 #include "peerq/engine/queue/state/capacity.hpp"
 #include "peerq/engine/queue/state/dead_letters.hpp"
 #include "peerq/engine/queue/state/deduplication.hpp"
@@ -44,7 +45,8 @@ struct ShardState {
   Deduplication<T> deduplication{tables, entry, queues};
   Outcomes<T> outcomes{tables, entry};
   Windows<T> windows{tables, entry, queues, timers};
-  Messages<T> messages{tables, entry, timers, groups, outcomes};
+  Attempts<T> attempts{tables};
+  Messages<T> messages{tables, entry, timers, groups, outcomes, attempts};
   Holders<T> holders{tables, entry, messages};
   Mover<T> mover{tables, entry, queues, groups, messages};
   DeadLetters<T> dead_letters{tables, entry, queues, groups, outcomes, messages, mover};
