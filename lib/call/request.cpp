@@ -82,8 +82,8 @@ CommandRequest::CommandRequest(Scope own_scope, engine::CommandBody&& command)
 
 engine::CommandBody ReceiveRequest::command() const {
   if (several.empty()) {
-    return engine::Receive{queue, max_messages,         max_bytes,      visibility_ms,
-                           erase, as_bytes(attempt_id), bind_to_session};
+    return engine::Receive{queue, max_messages,         max_bytes,       visibility_ms,
+                           erase, as_bytes(attempt_id), bind_to_session, is_for_window};
   }
   return engine::ReceiveSeveral{several, max_messages, max_bytes, visibility_ms, bind_to_session};
 }

@@ -223,6 +223,8 @@ inline constexpr std::size_t move_bytes_max = 4 * 1024 * 1024;
 inline constexpr std::size_t followers_per_entry = 5'000;
 /// The same with `engine::EntryRules::paces_settles`.
 inline constexpr std::size_t followers_per_paced_entry = 250;
+/// Turns that a group, or the ungrouped messages of a level, can hold after unseen returns (S110).
+inline constexpr std::size_t returned_turns_max = 2'048;
 /// Rows that one receive may examine without delivering them.
 inline constexpr std::size_t receive_skip_budget = 256;
 /// Purged rows that one entry reclaims, and groups to which it applies changed options.

@@ -111,6 +111,10 @@ class QueueMachine : public StateMachine {
   virtual std::uint64_t deliverable(QueueId queue) = 0;
   /// The number of groups of a FIFO queue that can deliver now, counted up to `max`.
   virtual std::uint64_t open_groups(QueueId queue, std::uint64_t max) = 0;
+  /// Whether the queue is FIFO or has ever had a message with a group.
+  virtual bool has_groups(QueueId queue) = 0;
+  /// Whether a receive of `max` messages may now serve a group that waits at another level too (S29).
+  virtual bool spans_levels(QueueId queue, std::uint64_t max) = 0;
   /// The message that a send of `item` at `now` would duplicate, by its deduplication id (S17).
   virtual std::optional<MessageId> sent_as(QueueId queue, const engine::SendItem& item, WallTime now) = 0;
   /// The message that a send of `item` at `now` would replace (S97).

@@ -26,8 +26,8 @@
 #   11       `timeToLiveMaxMs` and `restartsWindow` of a send. Three rules: an outcome is stored with its
 #            requester, a message counts its expired leases, and a reject can park its group.
 #            Row kind 11 (`MoveHome`).
-#   12       The verbs 4 and 5 of `changeGroup`. A rule: a group records the message whose failure parks it
-#            (S63).
+#   12       The verbs 4 and 5 of `changeGroup`; `forWindow` of a receive (S43, S110). Two rules: a group
+#            records the message whose failure parks it (S63), and has a turn for each level (S29).
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -165,6 +165,8 @@ struct Receive {
   visibilityMs @3 :Int64;
   attemptId @4 :Data;
   bindToSession @5 :Bool;
+  # In a call it is a wish, which a server of 0.6.0 ignores. An entry has it only from version 12 on.
+  forWindow @6 :Bool;
 }
 
 struct ReceiveSeveral {

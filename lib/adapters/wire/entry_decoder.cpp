@@ -124,7 +124,8 @@ engine::Receive read_receive(QueueId queue, schema::Receive::Reader receive) {
           .visibility_ms = receive.getVisibilityMs(),
           .erase = receive.getErase(),
           .attempt_id = receive.hasAttemptId() ? from_data(receive.getAttemptId()) : Bytes(),
-          .bind_to_session = receive.getBindToSession()};
+          .bind_to_session = receive.getBindToSession(),
+          .is_for_window = receive.getForWindow()};
 }
 
 void Decoder::read_body(schema::Command::Reader command, CommandBody& out) {

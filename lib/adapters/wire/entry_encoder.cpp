@@ -119,6 +119,7 @@ class Writer {
     out.setErase(receive.erase);
     if (!receive.attempt_id.empty()) out.setAttemptId(to_data(receive.attempt_id));
     out.setBindToSession(receive.bind_to_session);
+    out.setForWindow(receive.is_for_window);
   }
   void operator()(const engine::Settle& settle) { write_settle(to_.initSettle(), settle); }
   void operator()(const engine::ReceiveSeveral& receive) {

@@ -213,6 +213,8 @@ struct Answer {
   report @18 :Data;
   # Of an error: port::ErrorCause. 0.6.0 sends 0. It lies in the padding of the short form.
   cause @19 :UInt8;
+  # The grants are those of a receive whose `forWindow` was honoured. It also lies in that padding.
+  keepsTurns @20 :Bool;
 
   # Columns: one element per message sent or lease settled. All but the first are null when every item has 0.
   struct Items {

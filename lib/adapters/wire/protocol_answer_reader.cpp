@@ -70,6 +70,7 @@ void read_answer(Answer::Reader from, std::size_t words, const SharedBytes& payl
   answer.cause = static_cast<port::ErrorCause>(from.getCause());
   if (from.hasItems()) read_items(from.getItems(), words, answer.reply.items);
   read_grants(from.getGrants(), words, left, answer);
+  for (engine::Grant& grant : answer.reply.grants) grant.keeps_turn = from.getKeepsTurns();
   if (from.hasShown()) read_fields(from.getShown(), {words, &left}, answer);
   require(left.finished(), "more payloads than announced");
   if (!short_answer.covers(from)) read_fields(from, {words}, answer);

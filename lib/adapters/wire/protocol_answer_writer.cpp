@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "adapters/wire/answer_fields.hpp"
 #include "adapters/wire/protocol_answer.hpp"
 #include "adapters/wire/short_forms.hpp"
@@ -99,6 +101,7 @@ void write_answer(Answer::Builder to, const port::Answer& answer) {
   to.setCause(static_cast<std::uint8_t>(answer.cause));
   if (!reply.items.empty()) write_items(to.initItems(), reply.items);
   if (!reply.grants.empty()) {
+    to.setKeepsTurns(std::ranges::all_of(reply.grants, &engine::Grant::keeps_turn));
     auto grants = to.initGrants(list_size(reply.grants));
     for (unsigned i = 0; i < grants.size(); ++i) {
       write_grant(grants[i], reply.grants[i],

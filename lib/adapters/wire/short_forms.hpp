@@ -38,7 +38,7 @@ struct ShortForm {
 /// A `Ping` up to `number`, and a `Pong` up to `nowNs`. They are nearly all that an idle connection carries.
 inline constexpr ShortForm short_ping{.data_words = 1};
 inline constexpr ShortForm short_pong{.data_words = 2};
-/// An `Answer` up to `shown`, and its `cause`.
+/// An `Answer` up to `shown`, and its `cause` and `keepsTurns`.
 inline constexpr ShortForm short_answer{.data_words = 5, .pointers = 4};
 /// A `Send.Extras` up to `outcomeUntilMs`, which every send with a group or a deduplication id has.
 inline constexpr ShortForm short_send_extras{.pointers = 6};

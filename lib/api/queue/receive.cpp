@@ -119,6 +119,7 @@ void fill_delivery(const HandlePointer& queue, ReceiveRequest& request, std::siz
   state.seal = request.seal_of(index);
   state.receive_count = grant.receive_count;
   state.expired_leases = grant.expired_leases;
+  state.keeps_turn = grant.keeps_turn;
   state.first_sent = grant.first_sent;
   state.priority = grant.priority;
   if (!grant.group_id.empty()) state.group_id = std::move(grant.group_id);

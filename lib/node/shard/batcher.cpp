@@ -1,6 +1,7 @@
 #include "node/shard/batcher.hpp"
 
 #include <algorithm>
+#include <variant>
 
 #include "call/inline.hpp"
 #include "node/shard/parked_cancels.hpp"
@@ -115,6 +116,30 @@ bool Batcher::propose() {
   return true;
 }
 
+PEERQ_INLINE std::uint16_t Batcher::prepare_receives() {
+  if (replica_.queues == nullptr) return 0;
+  port::QueueMachine& machine = *replica_.queues;
+  const std::uint16_t newest = services_.context.entry_versions.newest;
+  const auto may_honour = [&](const engine::Receive& receive) {
+    constexpr engine::Feature feature = engine::features::window_receives;
+    return !receive.erase && feature.version <= newest && machine.has_groups(receive.queue) &&
+           replica_.may_log(feature);
+  };
+  bool spans_levels = false;
+  for (engine::Command& command : commands_) {
+    if (auto* const receive = std::get_if<engine::Receive>(&command.body)) {
+      receive->is_for_window = receive->is_for_window && may_honour(*receive);
+      if (receive->is_for_window) continue;
+      spans_levels = spans_levels || machine.spans_levels(receive->queue, receive->max_messages);
+    } else if (const auto* const several = std::get_if<engine::ReceiveSeveral>(&command.body)) {
+      for (const engine::WeightedQueue& one : several->queues)
+        spans_levels = spans_levels || machine.spans_levels(one.queue, several->max_messages);
+    }
+  }
+  constexpr std::uint16_t version = engine::features::turns_per_level.rules_version;
+  return spans_levels && version <= newest ? version : 0;
+}
+
 PEERQ_INLINE void Batcher::choose_version(InFlightEntry& entry) {
   const engine::EntryVersions& versions = services_.context.entry_versions;
   engine::EntryHeader& header = entry.header;
@@ -126,7 +151,8 @@ PEERQ_INLINE void Batcher::choose_version(InFlightEntry& entry) {
   for (const InFlightEntry& earlier : replica_.log.entries())
     may_park = may_park || earlier.parks_from <= now;
 
-  std::uint16_t wanted = engine::version_needed(commands_, versions);
+  const std::uint16_t of_receives = prepare_receives();
+  std::uint16_t wanted = std::max(engine::version_needed(commands_, versions), of_receives);
   if (may_park)
     wanted = std::max(wanted, std::min(engine::features::parking_causes.version, versions.newest));
   header.version = replica_.reach_entry_version(wanted);

@@ -126,6 +126,9 @@ class Batcher {
   bool needs_entry() const noexcept { return ticker_.wants_tick || receivers_.has_woken(); }
   bool is_ready() const;
   void take_pending(InFlightEntry& entry);
+  /// Drops each wish for a window that is of no use, or that some peer cannot read. Returns the entry version
+  /// that the other receives need for a turn at each level (S29), or 0.
+  std::uint16_t prepare_receives();
   /// Gives the entry the lowest version under which `commands_` and the due timers follow the current rules.
   void choose_version(InFlightEntry& entry);
 

@@ -155,6 +155,7 @@ class RequestMaker {
     request->erase = command.erase;
     request->is_first_try = call_.is_first_try;
     request->bind_to_session = command.bind_to_session;
+    request->is_for_window = command.is_for_window;
     // Prefix the attempt id with the user's id, so that the ids of different users cannot collide. If the
     // call was forwarded, the forwarding peer has already done that.
     const PrincipalId scope = context_.is_forwarded ? PrincipalId() : context_.principal;

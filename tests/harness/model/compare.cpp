@@ -68,10 +68,10 @@ std::string show(const engine::Grant& grant) {
   engine::NoteRow note;
   const bool readable = grant.note.empty() || engine::decode_row(as_bytes(grant.note), note);
   return fmt::format(
-      "{} {} id {} group '{}' count {} expired {} deadline {} sent {} source {} note {} body {}",
+      "{} {} id {} group '{}' count {} expired {}{} deadline {} sent {} source {} note {} body {}",
       show(grant.queue), show(grant.lease), show(grant.id), grant.group_id, grant.receive_count,
-      grant.expired_leases, grant.deadline.us, grant.first_sent.ms, show(grant.source),
-      readable ? show(note) : "unreadable", text(as_bytes(payload_text(grant.payload))));
+      grant.expired_leases, grant.keeps_turn ? " keeps turn" : "", grant.deadline.us, grant.first_sent.ms,
+      show(grant.source), readable ? show(note) : "unreadable", text(as_bytes(payload_text(grant.payload))));
 }
 
 std::string show(const engine::ItemReply& item) {
@@ -104,9 +104,10 @@ struct ShowCommand {
     return fmt::format("close session {}", close.session.value);
   }
   std::string operator()(const engine::Receive& r) const {
-    return fmt::format("receive {} max {} bytes {} visibility {}{}{} attempt_id '{}'", show(r.queue),
+    return fmt::format("receive {} max {} bytes {} visibility {}{}{}{} attempt_id '{}'", show(r.queue),
                        r.max_messages, r.max_bytes, r.visibility_ms, r.erase ? " erase" : "",
-                       r.bind_to_session ? " bound" : "", text(r.attempt_id));
+                       r.bind_to_session ? " bound" : "", r.is_for_window ? " for a window" : "",
+                       text(r.attempt_id));
   }
   std::string operator()(const engine::Settle& settle) const {
     return fmt::format("{} {}", name(settle.verb), show(settle.queue)) + list(settle.items);
@@ -301,9 +302,9 @@ bool same_bytes(const engine::Payload& a, const engine::Payload& b) {
 
 bool same(const engine::Grant& a, const engine::Grant& b) {
   return a.lease == b.lease && a.id == b.id && a.receive_count == b.receive_count &&
-         a.expired_leases == b.expired_leases && a.deadline == b.deadline && a.first_sent == b.first_sent &&
-         a.note == b.note && a.source == b.source && a.group_id == b.group_id && a.queue == b.queue &&
-         same_bytes(a.payload, b.payload);
+         a.expired_leases == b.expired_leases && a.keeps_turn == b.keeps_turn && a.deadline == b.deadline &&
+         a.first_sent == b.first_sent && a.note == b.note && a.source == b.source &&
+         a.group_id == b.group_id && a.queue == b.queue && same_bytes(a.payload, b.payload);
 }
 
 template <class T>

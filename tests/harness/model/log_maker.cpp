@@ -350,6 +350,8 @@ void LogMaker::add_receive(test::Random& dice) {
   if (dice.chance(30)) receive.visibility_ms = dice.pick<std::int64_t>({1, 2, 7, 50, 1000, 43'200'000});
   receive.erase = dice.chance(6);
   receive.bind_to_session = with_sessions_ && dice.chance(40);
+  // Derived from the time, so that a seed decides the same as without it. Older entries must ignore it.
+  receive.is_for_window = (header_.stamps.lease.us / 1000 + receive.max_messages) % 4 != 0;
   if (dice.chance(15)) receive.attempt_id = keep("attempt " + std::to_string(dice.below(4)));
   if (dice.chance(1)) {
     switch (dice.below(6)) {

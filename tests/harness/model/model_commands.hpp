@@ -46,6 +46,7 @@ struct ModelCommands : ModelShard {
     Grant grant(m.queue, lease, m.id, m.receive_count, m.deadline, m.first_sent, m.payload, note, m.priority,
                 m.note.source, m.group_id);
     grant.expired_leases = m.expired_leases;
+    grant.keeps_turn = m.spent.has_value();
     return grant;
   }
 
@@ -330,9 +331,44 @@ struct ModelCommands : ModelShard {
       if (best->ended || judge(m) == nullptr) continue;
       bytes += m->counted_bytes;
       ++best->taken;
-      if (best->queue->fifo()) best->group = m->group_id;
-      give(*best->queue, *m, receive);
+      if (best->queue->fifo() && !is_for_window(*best->queue, receive)) best->group = m->group_id;
+      give_in_turn(*best->queue, *m, receive);
     }
+  }
+
+  bool is_for_window(const ModelQueue& queue, const Receive& receive) const {
+    return receive.is_for_window && version >= 12 && !receive.erase && queue.last[limits::group_lane] > 0;
+  }
+
+  /// S29, S110.
+  void give_in_turn(ModelQueue& queue, ModelMessage& m, const Receive& receive) {
+    const int level = m.priority;
+    if (m.group_id.empty()) {
+      auto& ungrouped = queue.ungrouped[level];
+      if (is_for_window(queue, receive)) m.spent = ungrouped.next_place();
+      if (!ungrouped.returned.empty()) {
+        ungrouped.returned.erase(ungrouped.returned.begin());
+        ungrouped.unseen -= m.unseen ? 1 : 0;
+      } else if (queue.last[limits::group_lane] > 0) {
+        ungrouped.place = ++queue.turn;
+      }
+      return give(queue, m, receive);
+    }
+    const std::string name = m.group_id;
+    auto& group = queue.groups.at(name);
+    if (is_for_window(queue, receive)) m.spent = group.place_at(level);
+    if (queue.fifo()) return give(queue, m, receive);
+    const bool is_returned = !group.returned[level].empty();
+    if (is_returned) group.returned[level].erase(group.returned[level].begin());
+    give(queue, m, receive);
+    if (is_returned || !group.place) return;
+    if (version >= 12 || !group.kept.empty()) {
+      for (int other = 0; other < limits::priority_count; ++other) {
+        if (other != level && queue.waits_at(name, other)) group.kept.try_emplace(other, *group.place);
+      }
+    }
+    group.kept.erase(level);
+    group.place = ++queue.turn;
   }
 
   void give(ModelQueue& queue, ModelMessage& m, const Receive& receive) {
@@ -352,9 +388,6 @@ struct ModelCommands : ModelShard {
       auto& group = queue.groups.at(m.group_id);
       group.bucket.take(queue.options.group_rate, now.lease);
       group.leased = receives;
-      if (!queue.fifo()) group.place = ++queue.turn;
-    } else if (queue.last[limits::group_lane] > 0) {
-      queue.plain_places[m.priority] = ++queue.turn;
     }
     if (!receive.erase) {
       Milliseconds visible(receive.visibility_ms);
@@ -378,13 +411,13 @@ struct ModelCommands : ModelShard {
     for (auto& [position, m] : queue.messages) {
       if (m.state == MessageState::in_flight && m.leased != receives) held.insert(m.group_id);
       if (m.state != MessageState::ready || (!seen.insert(m.group_id).second && queue.fifo())) continue;
-      std::optional<std::uint64_t> place = queue.plain_places[m.priority];
+      std::optional<std::uint64_t> place = queue.ungrouped[m.priority].next_place();
       if (!m.group_id.empty()) {
         const auto& group = queue.groups.at(m.group_id);
         const bool filled = group.bucket.ready(options.group_rate) <= now.lease;
         if (m.group_id == goes_on && filled && !held.contains(goes_on) && !queue.full(queue.group(goes_on)))
           return &m;
-        place = group.place;
+        place = group.place ? std::optional(group.place_at(m.priority)) : std::nullopt;
       }
       if (!place) continue;
       auto& front = levels.try_emplace(m.priority, *place, &m).first->second;
@@ -638,6 +671,7 @@ struct ModelCommands : ModelShard {
     reply.add_affected(queue.messages.size());
     clear(queue);
     queue.last_purged = queue.last;
+    for (auto& level : queue.ungrouped) level.returned.clear();
     for (auto& [name, group] : queue.groups) {
       group.parked = false;
       group.failed.reset();

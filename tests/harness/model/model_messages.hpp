@@ -58,7 +58,7 @@ struct ModelShard {
 
   /// Updates the group's position in the ring after a change.
   void look(ModelQueue& queue, const std::string& name) const {
-    if (!queue.groups.contains(name)) return;  // the message has no group
+    if (!queue.groups.contains(name)) return queue.drop_turns_of_leavers();  // the message has no group
     auto& group = queue.groups.at(name);
     group.separate = group.separate && queue.group(name).in_flight > 0;
     if (group.failed == Sequence{0}) {
@@ -70,6 +70,24 @@ struct ModelShard {
     const bool open = queue.opens(name) <= now.lease;
     if (!open) place.reset();
     if (open && !place) place = ++queue.turn;
+    const auto has_left = [&](const auto& level) { return !open || !queue.waits_at(name, level.first); };
+    std::erase_if(group.kept, has_left);
+    std::erase_if(group.returned, has_left);
+  }
+
+  /// S110.
+  static void return_turn(ModelQueue& queue, const ModelMessage& m, std::uint64_t turn) {
+    if (m.group_id.empty()) {
+      auto& ungrouped = queue.ungrouped[m.priority];
+      if (ungrouped.returned.size() < limits::returned_turns_max) ungrouped.returned.insert(turn);
+      ungrouped.unseen = queue.unseen_without_group(m.priority);
+      return;
+    }
+    auto& group = queue.groups.at(m.group_id);
+    if (!group.place || !queue.waits_at(m.group_id, m.priority)) return;
+    group.kept.try_emplace(m.priority, *group.place);
+    auto& returned = group.returned[m.priority];
+    if (returned.size() < limits::returned_turns_max) returned.insert(turn);
   }
 
   void forget_groups(ModelQueue& queue) const {
@@ -125,6 +143,7 @@ struct ModelShard {
     m.bound = {};
     m.holds = false;
     m.leased_id.clear();
+    m.spent.reset();
   }
 
   /// S71.
@@ -203,8 +222,11 @@ struct ModelShard {
     const Sequence at = m.sequence;
     m.unseen = unseen && version >= 9;
     const std::string id = m.unseen ? m.leased_id : "";
+    const auto turn = m.unseen ? m.spent : std::nullopt;
     end_attempt(m, false, version >= 9 ? std::min<Milliseconds>(delay, limits::delay_max) : Milliseconds());
-    if (id.empty() || !queue.messages.contains(at)) return;
+    if (!queue.messages.contains(at)) return;
+    if (turn) return_turn(queue, m, *turn);
+    if (id.empty()) return;
     const bool by_group = queue.options.deduplication_scope == DeduplicationScope::group;
     ModelMessage* loser = queue.first([&](const ModelMessage& other) {
       return other.held_id == id && (!by_group || other.group_id == m.group_id) && !expiry(other);

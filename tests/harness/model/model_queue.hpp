@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,6 +35,7 @@ struct ModelMessage : MessageInfo {
   std::uint64_t send_number = 0;        // rises with each send to its queue
   bool unseen = false;                  // nobody saw its last lease (S110)
   std::uint8_t expired_leases = 0;      // in a row; 0 also after the first (S71)
+  std::optional<std::uint64_t> spent;   // the turn that its lease for a window has cost (S110)
 
   WallTime waits_since() const { return inherited && !held_id.empty() ? *inherited : std::max(arrived, due); }
 };
@@ -71,6 +73,23 @@ struct ModelGroup {
   std::uint64_t leased = 0;  // the last receive that delivered from it (S32)
   bool separate = false;     // FIFO: its leases end one by one (S87)
   WallTime last_due;         // FIFO: of its last message that was sent under S87
+  /// Of the levels where it was not served since `place` changed: its position there (S29).
+  std::map<int, std::uint64_t> kept;
+  std::map<int, std::multiset<std::uint64_t>> returned;  // by level: the turns that it got back (S110)
+
+  std::uint64_t place_at(int level) const {
+    if (returned.contains(level) && !returned.at(level).empty()) return *returned.at(level).begin();
+    return kept.contains(level) ? kept.at(level) : *place;
+  }
+};
+
+/// The messages of one level that have no group. Initially they precede all groups.
+struct ModelUngrouped {
+  std::uint64_t place = 0;
+  std::multiset<std::uint64_t> returned;  // the turns that they got back (S110)
+  std::size_t unseen = 0;                 // with `returned`: how many were ready and unseen at the last look
+
+  std::uint64_t next_place() const { return returned.empty() ? place : *returned.begin(); }
 };
 
 /// S18.
@@ -110,8 +129,7 @@ struct ModelQueue : QueueConfig {
   std::map<std::string, std::pair<MessageId, WallTime>> firsts;  // S17: of a deduplication id, and until when
   std::map<std::string, std::vector<Grant>> attempts;            // S21: what each attempt id got
   std::uint64_t turn = 0;                                        // last ring position or group age assigned
-  /// The ring positions of messages without a group, which initially precede all others.
-  std::array<std::uint64_t, limits::priority_count> plain_places{};
+  std::array<ModelUngrouped, limits::priority_count> ungrouped{};
   std::array<int, limits::priority_count> credits{};
   ModelBucket bucket;
   bool open = false;  // its delivery windows (S78), and when that changes
@@ -200,6 +218,33 @@ struct ModelQueue : QueueConfig {
     const bool leased = full(its) || (fifo() && is_behind_lease(group_id));
     const bool closed = leased || its.ready == 0 || its.paused || its.parked || its.held_until.ms != 0;
     return closed ? LeaseTime::never() : groups.at(group_id).bucket.ready(options.group_rate);
+  }
+
+  /// Whether an open group is in the ring of this level (S29, S47).
+  bool waits_at(const std::string& group_id, int level) const {
+    for (const auto& [position, m] : messages) {
+      if (m.group_id != group_id || m.state != MessageState::ready) continue;
+      if (m.priority == level || fifo()) return m.priority == level;
+    }
+    return false;
+  }
+
+  std::size_t unseen_without_group(int level) const {
+    return static_cast<std::size_t>(std::ranges::count_if(messages, [level](const auto& entry) {
+      const ModelMessage& m = entry.second;
+      return m.group_id.empty() && m.priority == level && m.state == MessageState::ready && m.unseen;
+    }));
+  }
+
+  /// An unseen message without a group that leaves undelivered takes its level's last returned turn along.
+  void drop_turns_of_leavers() {
+    for (int level = 0; level < limits::priority_count; ++level) {
+      auto& [place, returned, unseen] = ungrouped[level];
+      if (returned.empty()) continue;
+      const std::size_t left = unseen_without_group(level);
+      for (; unseen > left && !returned.empty(); --unseen) returned.erase(std::prev(returned.end()));
+      unseen = left;
+    }
   }
 
   /// The first message that matches, or null.

@@ -135,8 +135,11 @@ bool places_left_open(const ReferenceModel& before, const ReferenceModel& model,
     if (came == is.messages.end()) return false;
     const std::string& name = came->second.group_id;
     if (name.empty() || !was.groups.contains(name) || !was.groups.at(name).place) return false;
+    const int level = came->second.priority;
+    const bool had_own_turn = was.groups.at(name).kept.contains(level);
     const bool stayed_open = std::ranges::any_of(was.messages, [&](const auto& entry) {
       const auto& [position, m] = entry;
+      if (had_own_turn && m.priority != level) return false;
       return m.group_id == name && m.state == engine::MessageState::ready && is.messages.contains(position);
     });
     // A group that is alone comes first in either case.

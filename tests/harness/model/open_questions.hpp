@@ -26,8 +26,8 @@ struct OpenQuestion {
 /// The open questions of an entry, derived from the states before and after it.
 std::vector<OpenQuestion> open_questions(const ReferenceModel& before, const ReferenceModel& model);
 
-/// Whether a group's ring position is unspecified and unobservable: timers removed all its messages, either
-/// before or after timers added the next ones.
+/// Whether a group's ring position is unspecified and unobservable: timers removed all its messages, or all
+/// those of a level with its own turn, either before or after timers added the next ones.
 bool places_left_open(const ReferenceModel& before, const ReferenceModel& model,
                       const std::vector<OpenQuestion>& questions);
 

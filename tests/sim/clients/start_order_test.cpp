@@ -84,7 +84,8 @@ struct Workload {
 
 enum class Priorities : std::uint8_t { strict, aging, weighted };
 
-/// Every named group has one level. One group may have only slow jobs, and any other job may be slow.
+/// A FIFO group has one level, and the groups of a standard queue have several. One group may have only slow
+/// jobs, and any other job may be slow.
 void add_jobs(Workload& workload, std::span<const std::uint8_t> levels, bool has_groups, Random& random) {
   const int groups = has_groups ? random.pick({2, 3, 5, 12, 30}) : 1;
   const int slow_group = has_groups ? random.between(0, groups) : -1;
@@ -93,7 +94,8 @@ void add_jobs(Workload& workload, std::span<const std::uint8_t> levels, bool has
   for (const std::uint8_t level : levels) {
     for (int number = 0; number < groups; ++number) {
       const bool has_name = workload.is_fifo() || number > 0;
-      const Group group{level, has_name ? std::to_string(level) + "-" + std::to_string(number) : ""};
+      const std::string prefix = workload.is_fifo() ? std::to_string(level) + "-" : "";
+      const Group group{level, has_name ? prefix + std::to_string(number) : ""};
       for (int left = random.between(mean_size / 2 + 1, mean_size * 3 / 2); left > 0; --left) {
         const bool is_slow = number == slow_group || random.chance(slow_per_thousand, 1'000);
         const std::chrono::microseconds length =

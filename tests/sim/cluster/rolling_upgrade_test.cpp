@@ -1,8 +1,12 @@
 // Peers of two versions in one cluster, in virtual time. The older version reads only the older entry format.
 #include <set>
+#include <span>
 #include <vector>
 
 #include "adapters/wire/codec.hpp"
+#include "api/node_state.hpp"
+#include "api/queue/receive.hpp"
+#include "call/request.hpp"
 #include "harness/sim/played_releases.hpp"
 #include "sim/scenario.hpp"
 
@@ -37,6 +41,16 @@ std::set<std::uint16_t> logged_versions(SimRig& rig, std::size_t peer) {
   return versions;
 }
 
+std::vector<Delivery> receive_for_window(const Queue& queue) {
+  const auto& handle = detail::Access::handle(queue);
+  const auto request = detail::receive_request({.max_messages = 10});
+  request->is_for_window = true;
+  detail::address(*request, *handle);
+  request->arrived_at = request->wait_until = detail::wait_until(*handle->node, {});
+  handle->node->call(request, 5s);
+  return detail::deliveries_of(*request, std::span(&handle, 1)).value();
+}
+
 }  // namespace
 
 TEST_CASE("S53 a new entry has version 11, without waiting for the report of a member") {
@@ -49,7 +63,7 @@ TEST_CASE("S53 a new entry has version 11, without waiting for the report of a m
   CHECK(logged_versions(rig, rig.await_leader()) == std::set<std::uint16_t>{11});
 }
 
-TEST_CASE("S53 S63 only a failure that parks a group takes version 12, and only if all members read it") {
+TEST_CASE("S53 S63 a failure takes version 12 only if it parks a group, and if all members read it") {
   const bool has_old_member = GENERATE(false, true);
   SimRig rig(SimRig::stopped, {});
   if (has_old_member) rig.set_versions(2, {.newest = 11});
@@ -77,6 +91,36 @@ TEST_CASE("S53 S63 only a failure that parks a group takes version 12, and only 
   CHECK(receive_bodies(steps) == (has_old_member ? Bodies{} : Bodies{"follows"}));
   CHECK(steps.resume_parked_groups().value() == 0);
   CHECK(steps.resume_parked_groups({.all_groups = true}).value() == (has_old_member ? 2 : 1));
+  CHECK(rig.converges());
+}
+
+TEST_CASE(
+    "S29 S43 S53 the turns of groups take version 12 only where they matter, and if all members read it") {
+  const bool has_old_member = GENERATE(false, true);
+  SimRig rig(SimRig::stopped, {.full_stack = true});
+  if (has_old_member) rig.set_versions(2, {.newest = 11});
+  rig.form();
+  if (rig.await_leader() != 0) rig.make_leader(0);
+  const Queue jobs = rig.create("jobs");
+  const Queue steps = rig.create("steps", {.type = QueueType::fifo});
+  REQUIRE(jobs.send("has no group"));
+  CHECK_FALSE(detail::Access::state(receive_for_window(jobs).at(0))->keeps_turn);
+  REQUIRE(jobs.send("low", {.priority = 1, .group_id = "a"}));
+  REQUIRE(jobs.send("high", {.priority = 8, .group_id = "b"}));
+  REQUIRE(jobs.receive().value().size() == 1);
+  CHECK(logged_versions(rig, 0) == std::set<std::uint16_t>{11});
+
+  SECTION("a window, through a client and a follower") {
+    for (const char* group : {"a", "a", "b"}) REQUIRE(steps.send("step", {.group_id = group}));
+    const std::vector<Delivery> held = receive_for_window(rig.client_queue("steps", {1}));
+    CHECK(held.size() == (has_old_member ? 3 : 2));
+    for (const Delivery& one : held) CHECK(detail::Access::state(one)->keeps_turn == !has_old_member);
+  }
+  SECTION("a group at two levels") {
+    REQUIRE(jobs.send("high", {.priority = 8, .group_id = "a"}));
+    REQUIRE(jobs.receive().value().size() == 1);
+  }
+  CHECK(logged_versions(rig, 0).contains(12) == !has_old_member);
   CHECK(rig.converges());
 }
 

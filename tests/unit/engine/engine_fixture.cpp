@@ -119,8 +119,11 @@ std::string check_groups(const NaiveTables& tables, Expected& expected) {
     if (row.ranks != 0 && row.ready == 0) return "nothing to give" + name;
     held[key.queue] += row.held;
     for (std::uint8_t level = 0; level < limits::priority_count; ++level) {
-      if ((row.ranks >> level & 1U) != 0) ranks.insert({key.queue, level, row.turn, key.group});
+      if ((row.ranks >> level & 1U) != 0) ranks.insert({key.queue, level, row.next_turn(level), key.group});
+      if ((row.ranks >> level & 1U) == 0 && !row.turns_at(level).empty())
+        return "a turn without a ring" + name;
     }
+    if (!std::ranges::is_sorted(row.level_turns)) return "the order of the turns" + name;
   }
   for (const auto& [key, row] : expected.groups) {
     if (!tables.find<GroupRow>(key)) return "a message without its group";

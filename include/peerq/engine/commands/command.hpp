@@ -153,6 +153,10 @@ struct Receive {
   Bytes attempt_id = {};
   /// The leases end with the session of the command's origin (S70).
   bool bind_to_session = false;
+  /// The messages will wait in a worker's window. Each remembers the turn that it has spent, for an unseen
+  /// return (S110), and a FIFO group gives only one (S43). It has no effect with `erase`, or in a queue that
+  /// has never had a group.
+  bool is_for_window = false;
 
   static constexpr CommandTraits traits{.scope = Scope::queue,
                                         .callers = Callers::clients,
@@ -161,8 +165,9 @@ struct Receive {
                                         .has_own_request = true};
   static void fields(auto& self, auto visit) {
     visit(self.queue, self.max_messages, self.max_bytes, self.visibility_ms, self.erase, self.attempt_id,
-          self.bind_to_session);
+          self.bind_to_session, self.is_for_window);
   }
+  Feature feature() const noexcept { return is_for_window ? features::window_receives : features::none; }
 };
 
 /// One queue of a `ReceiveSeveral`, and its weight.

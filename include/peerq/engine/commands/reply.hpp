@@ -62,6 +62,8 @@ struct Grant {
   std::int64_t time_to_live_ms = 0;
   /// See `MessageRow::expired_leases`.
   std::uint8_t expired_leases = 0;
+  /// `Receive::is_for_window` was in effect for this lease. It is the same for all grants of a reply.
+  bool keeps_turn = false;
 };
 
 /// The result for one item of a batch.

@@ -55,6 +55,10 @@ struct EntryRules {
   constexpr bool parks_rejected_groups() const noexcept { return version >= 11; }
   /// A group records the message whose failure parks it, and continues when that message expires (S63).
   constexpr bool records_failed_messages() const noexcept { return version >= 12; }
+  /// A receive can be for a worker's window (S43, S110). In an older entry the request is ignored.
+  constexpr bool serves_windows() const noexcept { return version >= 12; }
+  /// A delivery spends its group's turn only at its own level (S29).
+  constexpr bool has_turn_per_level() const noexcept { return version >= 12; }
 };
 
 /// Something that needs an entry version above the floor.
@@ -73,6 +77,8 @@ namespace features {
 
 inline constexpr Feature none{};
 inline constexpr Feature parking_causes{"the causes of parked groups", 12};
+inline constexpr Feature window_receives{"receives for a window", 12};
+inline constexpr Feature turns_per_level{.rules_version = 12};
 
 }  // namespace features
 

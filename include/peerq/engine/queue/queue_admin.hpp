@@ -143,6 +143,7 @@ class QueueAdmin {
       }
       lane.row.horizon = horizon;
       lane.row.cursor = lane.row.next;
+      lane.row.returned_turns.clear();
     }
     QueueRow& row = queue.row;
     ++row.purges;

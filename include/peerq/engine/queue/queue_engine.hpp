@@ -84,6 +84,10 @@ class QueueEngine {
   std::uint64_t deliverable(QueueId queue) const;
   /// How many groups of a FIFO queue can deliver now, counted up to `max`. Each serves one receive (S43).
   std::uint64_t open_groups(QueueId queue, std::uint64_t max) const;
+  /// Whether the queue is FIFO or has ever had a message with a group.
+  bool has_groups(QueueId queue) const;
+  /// Whether a receive of `max` messages may now serve a group that waits at another level too (S29).
+  bool spans_levels(QueueId queue, std::uint64_t max) const;
   /// The message of which `item`, sent at `now`, would be a duplicate (S17).
   std::optional<MessageId> sent_as(QueueId queue, const SendItem& item, WallTime now) const;
   /// The message that `item`, sent at `now`, would replace (S97).
@@ -357,6 +361,17 @@ std::size_t QueueEngine<T>::trim() noexcept {
 template <Tables T>
 std::uint64_t QueueEngine<T>::open_groups(QueueId queue, std::uint64_t max) const {
   return state_.groups.count_open(queue, max);
+}
+
+template <Tables T>
+bool QueueEngine<T>::has_groups(QueueId queue) const {
+  const detail::QueueContext* found = state_.queues.find(queue);
+  return found != nullptr && !found->removed && (found->is_fifo() || found->has_lane(limits::group_lane));
+}
+
+template <Tables T>
+bool QueueEngine<T>::spans_levels(QueueId queue, std::uint64_t max) const {
+  return state_.groups.spans_levels(queue, max);
 }
 
 template <Tables T>

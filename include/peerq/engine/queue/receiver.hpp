@@ -62,6 +62,8 @@ class Receiver {
     Batch batch = begin_batch(*queue, command, reply);
     batch.token = remembered ? queue->row.last_attempt_token + 1 : 0;
     if (command.bind_to_session) batch.session = session;
+    batch.is_for_window = command.is_for_window && !command.erase && entry_.rules().serves_windows() &&
+                          queue->has_lane(limits::group_lane);
     reply.grants.reserve(std::min(batch.capacity, queue->row.ready));
 #ifdef PEERQ_PLANTS
     if (second_grant_ && second_grant_->first == queue->id) {
@@ -123,6 +125,8 @@ class Receiver {
     LeaseTime latest_deadline{};
     /// The session that the leases end with; 0 = none.
     SessionId session{0};
+    /// `Receive::is_for_window` is in effect.
+    bool is_for_window = false;
     /// The FIFO group of the last delivery; 0 = none.
     std::uint64_t following = 0;
     /// That group's first message that an earlier receive still holds. Those behind it must wait (S87).
@@ -244,30 +248,51 @@ class Receiver {
     }
   }
 
-  /// Leases the candidate and, in a FIFO queue, the messages behind it in its group (S43). Returns false if
-  /// the receive must stop.
+  /// Leases the candidate in its group's turn. Returns false if the receive must stop.
   bool deliver(QueueContext& queue, Candidate& candidate, Batch& batch) {
-    auto& found = candidate.found;
-    const std::uint64_t group = found.row.group;
+    auto& [found, level] = candidate;
     if (!reserve(found.row, batch)) return false;
-    if (group != 0 && queue.is_fifo()) {
-      GroupRow& row = groups_.require(queue, group).row;
-      ++row.lease;
-      batch.first_held =
-          row.separate_leases ? groups_.first_in_flight(queue, group, Sequence{0}) : std::nullopt;
+    take_credit(queue, level);
+    const std::uint64_t number = found.row.group;
+    if (number == 0) {
+      deliver_from_lane(queue, found, queue.lanes[level].row, batch);
+      return true;
     }
+    GroupRow& group = groups_.require(queue, number).row;
+    if (batch.is_for_window) found.row.spent_turn = group.next_turn(level);
+    if (queue.is_fifo()) return deliver_in_order(queue, found, group, batch);
+    const bool is_returned_turn = group.turns_at(level).size() > 1;
     grant_message(queue, found, batch);
-    take_credit(queue, candidate.level);
-    if (group == 0) {
-      if (queue.has_lane(limits::group_lane)) queue.lanes[candidate.level].row.turn = ++queue.row.turn;
-      return true;
+    if (is_returned_turn) {
+      groups_.spend_returned_turn(queue, number, group, level);
+    } else {
+      groups_.move_to_back(queue, number, group, level);
     }
-    if (!queue.is_fifo()) {
-      groups_.move_to_back(queue, group, groups_.require(queue, group).row);
-      return true;
+    return true;
+  }
+
+  void deliver_from_lane(QueueContext& queue, Found<MessageRow>& found, LaneRow& lane, Batch& batch) {
+    // A lane's first turn is 0. Turn 1 is as early, because a lane wins a tie.
+    if (batch.is_for_window) found.row.spent_turn = std::max<std::uint64_t>(lane.next_turn(), 1);
+    grant_message(queue, found, batch);
+    if (!lane.returned_turns.empty()) {
+      lane.returned_turns.erase(lane.returned_turns.begin());
+    } else if (queue.has_lane(limits::group_lane)) {
+      lane.turn = ++queue.row.turn;
     }
-    batch.following = group;
-    return continue_group(queue, group, batch);
+  }
+
+  /// Leases the first message of a FIFO group and, except for a window, those behind it (S43). Returns false
+  /// if the receive must stop.
+  bool deliver_in_order(QueueContext& queue, Found<MessageRow>& found, GroupRow& group, Batch& batch) {
+    const std::uint64_t number = found.row.group;
+    ++group.lease;
+    batch.first_held =
+        group.separate_leases ? groups_.first_in_flight(queue, number, Sequence{0}) : std::nullopt;
+    grant_message(queue, found, batch);
+    if (batch.is_for_window) return true;
+    batch.following = number;
+    return continue_group(queue, number, batch);
   }
 
   /// Leases further messages of a FIFO group, in order and with the same deadline. Returns false if the byte
@@ -383,7 +408,7 @@ class Receiver {
     const bool single = queue.has_lane(level) && next_in_lane(queue, level, batch, out.found);
     while (queue.has_lane(limits::group_lane) && batch.budget > 0) {
       const auto rank = groups_.next_in_ring(queue, level);
-      if (!rank || (single && queue.lanes[level].row.turn <= rank->turn)) break;
+      if (!rank || (single && queue.lanes[level].row.next_turn() <= rank->turn)) break;
       GroupRow& group = groups_.require(queue, rank->group).row;
       if (!groups_.is_open(queue, rank->group, group)) {  // its rate or cap was lowered since it was placed
         groups_.place(queue, rank->group, group);
@@ -462,9 +487,11 @@ class Receiver {
       spend_token(queue.config.options.group_rate, group.bucket, entry_.lease_now());
       row.group_lease = queue.is_fifo() ? group.lease : 0;
     }
+    // With the mark, `take_out` would drop a returned turn besides the one that this delivery spends.
+    const bool was_unseen = std::exchange(row.returned_unseen, false);
     messages_.take_out(queue, key, row);
     ++queue.row.received;
-    if (row.attempt != 0 && !row.returned_unseen) ++queue.row.redelivered;
+    if (row.attempt != 0 && !was_unseen) ++queue.row.redelivered;
     if (!PEERQ_PLANTED(attempt_reused) || row.attempt == 0) ++row.attempt;
     ++row.receive_count;
     if (batch.command->erase) {

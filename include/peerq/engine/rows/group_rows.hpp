@@ -6,11 +6,15 @@
 // It is *open* if it can deliver: it has a ready message and is not blocked by a FIFO lease, a retry delay, a
 // cap, its rate, a pause or parking. Each priority level has a round-robin *ring* of the open groups with
 // messages at that level, stored as `RankRow`s ordered by turn. A group that was served moves to the back.
+// It has one `RankRow` in each of its rings, under its earliest turn at that level.
 #include "peerq/base/header_begin.ipp"
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/queue_options.hpp"
@@ -67,6 +71,14 @@ struct GroupNameRow {
   static void layout(auto& archive, auto& row) { archive.field(row.group); }
 };
 
+/// A position of a group in the ring of one level.
+struct LevelTurn {
+  std::uint8_t level = 0;
+  std::uint64_t turn = 0;
+
+  friend constexpr auto operator<=>(const LevelTurn&, const LevelTurn&) = default;
+};
+
 struct GroupRow {
   using Key = GroupKey;
   static constexpr TableId table = TableId::groups;
@@ -78,7 +90,8 @@ struct GroupRow {
   std::uint64_t in_flight = 0;
   /// Ready messages that cannot be received now: all of them if the group is closed, otherwise 0.
   std::uint64_t held = 0;
-  /// Its position in the rings, and the levels whose ring it is in (bit n = level n).
+  /// Its position in the rings that have no `level_turns`, and the levels whose ring it is in (bit n = level
+  /// n).
   std::uint64_t turn = 0;
   std::uint16_t ranks = 0;
   /// The levels with a ready message, numbered as in `GroupOrderRow`.
@@ -108,6 +121,19 @@ struct GroupRow {
   bool parked_by_failure = false;
   /// With `parked_by_failure`: the message whose expiry unparks the group (S63); 0 = the next to be ready.
   Sequence failed_message = {};
+  /// The positions in those of its rings where `turn` does not apply, in order. The last one of a level is
+  /// the group's regular turn there (S29). Unseen returns have given back those before it (S110).
+  std::vector<LevelTurn> level_turns = {};
+
+  std::span<const LevelTurn> turns_at(std::uint8_t level) const noexcept {
+    return std::ranges::equal_range(level_turns, level, {}, &LevelTurn::level);
+  }
+  /// Its position in the ring of this level.
+  std::uint64_t next_turn(std::uint8_t level) const noexcept {
+    const auto own = turns_at(level);
+    return own.empty() ? turn : own.front().turn;
+  }
+  void add_turn(LevelTurn added) { level_turns.insert(std::ranges::upper_bound(level_turns, added), added); }
 
   friend bool operator==(const GroupRow&, const GroupRow&) = default;
   static void layout(auto& archive, auto& row) {
@@ -123,15 +149,22 @@ struct GroupRow {
     archive.field(row.held_until);
     TokenBucket::layout(archive, row.bucket);
     archive.field(row.timer);
-    const bool has_tail = row.separate_leases || row.last_due.ms != 0 || row.parked_by_failure;
+    const bool has_turns = !row.level_turns.empty();
+    const bool has_tail = row.separate_leases || row.last_due.ms != 0 || row.parked_by_failure || has_turns;
     if (archive.more(row.droppable || row.waits || has_tail)) archive.field(row.droppable);
     if (archive.more(row.waits || has_tail)) archive.field(row.waits);
     if (!archive.more(has_tail)) return;
     archive.field(row.separate_leases);
     archive.field(row.last_due);
-    if (!archive.more(row.parked_by_failure)) return;
+    if (!archive.more(row.parked_by_failure || has_turns)) return;
     archive.field(row.parked_by_failure);
     archive.field(row.failed_message);
+    if (!archive.more(has_turns)) return;
+    detail::layout_size(archive, row.level_turns, sizeof(std::uint8_t) + sizeof(std::uint64_t));
+    for (auto& one : row.level_turns) {
+      archive.field(one.level);
+      archive.field(one.turn);
+    }
   }
 };
 

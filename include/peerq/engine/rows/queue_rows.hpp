@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/queue_option_table.hpp"
@@ -174,7 +175,11 @@ struct LaneRow {
   /// is set when a delayed message is sent while fresh ones are waiting. Until those are delivered, later
   /// messages get a `ReadyRow`, so a receive never has to skip delayed messages.
   std::uint64_t fresh_end = 0;
+  /// The turns that unseen returns have given back, in order (S110). They come before `turn`, and are never
+  /// more than the lane's ready messages that have returned unseen.
+  std::vector<std::uint64_t> returned_turns = {};
 
+  std::uint64_t next_turn() const noexcept { return returned_turns.empty() ? turn : returned_turns.front(); }
   std::uint64_t end_of_fresh() const noexcept { return fresh_end != 0 ? fresh_end : next; }
   /// Returns whether the message just appended can be fresh, and if so makes the fresh range include it.
   bool add_fresh() noexcept {
@@ -199,8 +204,12 @@ struct LaneRow {
     archive.field(row.cursor);
     archive.field(row.horizon);
     archive.field(row.reclaimed);
-    if (archive.more(row.turn != 0 || row.fresh_end != 0)) archive.field(row.turn);
-    if (archive.more(row.fresh_end != 0)) archive.field(row.fresh_end);
+    const bool has_turns = !row.returned_turns.empty();
+    if (archive.more(row.turn != 0 || row.fresh_end != 0 || has_turns)) archive.field(row.turn);
+    if (archive.more(row.fresh_end != 0 || has_turns)) archive.field(row.fresh_end);
+    if (!archive.more(has_turns)) return;
+    detail::layout_size(archive, row.returned_turns, sizeof(std::uint64_t));
+    for (auto& returned : row.returned_turns) archive.field(returned);
   }
 };
 

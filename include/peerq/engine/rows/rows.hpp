@@ -157,6 +157,8 @@ struct MessageRow {
   bool has_note = false;
   /// The message entered this queue as a dead letter, so its time-to-live does not run.
   bool dead_lettered = false;
+  /// It is stored only with a group; otherwise the lane is the priority.
+  std::uint8_t priority = limits::priority_default;
   std::uint32_t counted_bytes = 0;
   /// The number of the latest lease. It never decreases, unlike `receive_count`, which counts toward
   /// `max_receives`.
@@ -177,9 +179,10 @@ struct MessageRow {
   std::uint64_t attempt_token = 0;
   /// The message's id if that is not its key; otherwise the incarnation is 0.
   MessageId foreign_id;
-  /// The group number; 0 = none. `priority` is stored only with a group; otherwise the lane is the priority.
+  /// The group number; 0 = none.
   std::uint64_t group = 0;
-  std::uint8_t priority = limits::priority_default;
+  /// While in flight for a window: the turn that the delivery has spent (S110); 0 = none.
+  std::uint64_t spent_turn = 0;
   /// FIFO: the value of `GroupRow::lease` when this message was last leased (S32).
   std::uint64_t group_lease = 0;
   /// While in flight: the session that the lease ends with; 0 = none.
@@ -238,14 +241,20 @@ struct MessageRow {
     if (present & 0x0800) archive.field(row.group_lease);
     if (present & 0x2000) archive.field(row.session);
     if (present & 0x4000) archive.field(row.time_to_live_ms);
-    if (!archive.more(row.remembers_id || row.returned_unseen || row.expired_leases != 0)) return;
+    const bool needs_count = row.expired_leases != 0 || row.spent_turn != 0;
+    if (!archive.more(row.remembers_id || row.returned_unseen || needs_count)) return;
     archive.field(row.remembers_id);
     archive.field(row.returned_unseen);
-    const bool has_count = archive.more(row.expired_leases != 0);
+    const bool has_count = archive.more(needs_count);
     if (has_count) archive.field(row.expired_leases);
+    const bool has_turn = has_count && archive.more(row.spent_turn != 0);
+    if (has_turn) archive.field(row.spent_turn);
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
       if (row.remembers_id && row.returned_unseen) archive.refuse();
-      if (has_count ? row.expired_leases == 0 : row.remembers_id == row.returned_unseen) archive.refuse();
+      // Each row has one encoding, so its last part is never empty.
+      if (has_turn && row.spent_turn == 0) archive.refuse();
+      if (has_count && !has_turn && row.expired_leases == 0) archive.refuse();
+      if (!has_count && row.remembers_id == row.returned_unseen) archive.refuse();
     }
   }
 

@@ -132,6 +132,10 @@ class QueueMachineOver final
   std::uint64_t open_groups(QueueId queue, std::uint64_t max) override {
     return read(&Engine::open_groups, queue, max);
   }
+  bool has_groups(QueueId queue) override { return read(&Engine::has_groups, queue); }
+  bool spans_levels(QueueId queue, std::uint64_t max) override {
+    return read(&Engine::spans_levels, queue, max);
+  }
   std::optional<MessageId> sent_as(QueueId queue, const engine::SendItem& item, WallTime now) override {
     return read(&Engine::sent_as, queue, item, now);
   }

@@ -4,6 +4,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <string>
+#include <vector>
 
 #include "adapters/storage/integrity/change_digest.hpp"
 #include "adapters/storage/machines/shard_delta.hpp"
@@ -12,6 +13,7 @@
 #include "adapters/storage/tables/memory_tables.hpp"
 #include "adapters/storage/tables/payload_copy.hpp"
 #include "harness/storage/memory_state.hpp"
+#include "peerq/engine/queue/state/attempts.hpp"
 
 using namespace peerq;
 using engine::MessageKey;
@@ -228,6 +230,25 @@ TEST_CASE("I12: a change adds to the digest what it always added, as peers of tw
   storage::ChangeDigest digest;
   digest.put<engine::LaneRow>({QueueId(7), 2}, {3, 4, 5, 6});
   CHECK(digest.value() == StateDigest{0xb953'ece1'9862'c2d7, 0xdb62'59f9'7c57'a4ba});
+}
+
+TEST_CASE("I12: the leases of an attempt give the same digest whether they end together or one by one") {
+  const auto digest_of = [](bool writes_each) {
+    test::MemoryState state;
+    DeltaBudget budget({}, {});
+    ShardDelta delta(data_shard, state.store(), budget);
+    REQUIRE(delta.open().has_value());
+    engine::detail::Attempts attempts(delta.tables());
+    std::vector<engine::Grant> grants(5);
+    for (std::size_t i = 0; i < grants.size(); ++i) grants[i].lease.sequence = Sequence{i};
+    attempts.add({QueueId(9), 1}, "attempt", grants);
+    for (const engine::Grant& grant : grants) {
+      attempts.remove({QueueId(9), 1}, grant.lease.sequence);
+      if (writes_each) attempts.write_back();
+    }
+    return delta.tables().digest();
+  };
+  CHECK(digest_of(false) == digest_of(true));
 }
 
 TEST_CASE("a checkpoint that found the disk full is written later, with what changed meanwhile on top") {

@@ -33,12 +33,19 @@ class LeavingTables : public storage::MemoryTables {
     left_[Row::table].erase(bytes_of<Row>(key));
   }
   template <class Row>
+  void update(const typename Row::Key& key, const Row& row) {
+    storage::MemoryTables::update<Row>(key, row);
+    if (Row::table == AttemptRow::table) ++attempt_updates;
+  }
+  template <class Row>
   void erase(const typename Row::Key& key) {
     storage::MemoryTables::erase<Row>(key);
     left_[Row::table].insert(bytes_of<Row>(key));
   }
 
   std::size_t passed() const noexcept { return passed_; }
+
+  std::size_t attempt_updates = 0;
 
  private:
   template <class Row>
@@ -113,6 +120,19 @@ TEST_CASE("receiving from a deep group does not rescan erased messages") {
     left -= items.size();
   }
   CHECK(bench.tables.passed() < passed_max);
+}
+
+TEST_CASE("S21 a batch of deletes writes the leases of its receive once") {
+  Bench bench(QueueType::standard);
+  bench.send(0);
+  const Receive receive{.queue = bench.queue, .max_messages = 100, .attempt_id = as_bytes("attempt")};
+  std::vector<SettleItem> items;
+  for (const Grant& grant : bench.run(receive).grants) items.push_back({grant.lease, -1, {}, {}});
+  bench.run(Settle{bench.queue, Verb::erase, std::span(items).first(99)});
+  CHECK(bench.tables.attempt_updates == 1);
+  const Reply repeated = bench.run(receive);
+  REQUIRE(repeated.grants.size() == 1);
+  CHECK(repeated.grants[0].lease == items.back().lease);
 }
 
 TEST_CASE("reclaiming the groups of a purged or deleted queue does not rescan erased groups") {

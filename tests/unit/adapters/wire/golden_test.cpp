@@ -445,6 +445,13 @@ TEST_CASE("the rows that format 8 has extended keep their bytes") {
   group.failed_message = Sequence::make(10, 4);
   RowLines lines;
   lines.add("GroupRow, parked by a failure", {queue, 3}, group);
+  GroupRow returned;
+  returned.level_turns = {{4, 5}, {4, 9}};
+  lines.add("GroupRow, with turns of a level", {queue, 3}, returned);
+  lines.add("LaneRow, with returned turns", {queue, 4}, LaneRow{.turn = 9, .returned_turns = {5, 7}});
+  MessageRow message;
+  message.spent_turn = 5;
+  lines.add("MessageRow, in a window", message_key, message);
   compare("rows_8.txt", lines.text());
 }
 

@@ -85,9 +85,9 @@ auto fields_of(auto& peer, port::PeerView*) {
   return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
 }
 
-/// The last two are tested through a bridge and through workers: golden frames are older.
+/// The last three are tested through a bridge and through workers: golden frames are older.
 auto fields_of(auto& grant, engine::Grant*) {
-  auto& [a, b, c, d, e, f, g, h, i, j, k, time_to_live_ms, expired_leases] = grant;
+  auto& [a, b, c, d, e, f, g, h, i, j, k, time_to_live_ms, expired_leases, keeps_turn] = grant;
   return std::tie(a, b, c, d, e, f, g, h, i, j, k);
 }
 

@@ -214,6 +214,24 @@ TEST_CASE("payloads of an answer are not copied on either side") {
   }
 }
 
+TEST_CASE("an answer says whether its grants keep their turns") {
+  const OwnedSend sent({10, 10});
+  for (const bool keeps_turn : {false, true}) {
+    port::Answer answer;
+    for (const auto& buffer : sent.buffers) {
+      engine::Grant& grant = answer.reply.grants.emplace_back();
+      grant.payload.bytes = buffer;
+      grant.keeps_turn = keeps_turn;
+    }
+    const auto decoder = protocol_codec().make_decoder();
+    const auto decoded = decoder->decode(joined(protocol_codec().encode(answer)));
+    REQUIRE(decoded);
+    const auto& grants = std::get<port::Answer>(*decoded->message).reply.grants;
+    CHECK(grants.at(0).keeps_turn == keeps_turn);
+    CHECK(grants.at(1).keeps_turn == keeps_turn);
+  }
+}
+
 TEST_CASE("a decoder holds the last frame until it lets go of it") {
   const OwnedSend sent({10});
   const auto decoder = protocol_codec().make_decoder();

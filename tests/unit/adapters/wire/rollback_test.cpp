@@ -57,7 +57,7 @@ TEST_CASE("rollback: the rows have only the fields that 0.6.0 reads") {
   storage::OrderedRows::for_each(count);
   // Only entries of a newer version may set a new field or fill a new table. Count those here, with that
   // version, once a test shows it.
-  constexpr std::size_t of_version_12 = 2;  // why a group was parked
+  constexpr std::size_t of_version_12 = 5;  // why a group was parked, and three for turns
   CHECK(fields.count == 440 + of_version_12);
 }
 

@@ -5,10 +5,11 @@
 // which in runs would step over every tombstone. The price is that, with hundreds of thousands of groups in a
 // backlog, a send to a random one rewrites a page.
 //
-// A group goes to the back of the rings of all its levels when it opens or, in a standard queue, is served.
-// It leaves a ring when it closes or has no message at that level. The ungrouped messages of a level stay in
-// front until they are first served after the queue has seen a group, and keep their turn while there are
-// none.
+// A group goes to the back of the rings of all its levels when it opens. In a standard queue it also goes to
+// the back of the ring that serves it, or before entry version 12, of all its rings. It leaves a ring, and
+// loses its turns there, when it closes or has no message at that level. The ungrouped messages of a level
+// stay in front until they are first served after the queue has seen a group, and keep their turn while there
+// are none.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
@@ -98,6 +99,7 @@ class Groups {
     hold_until(queue, number, row, WallTime{});
     row.live = row.ready = row.in_flight = row.held = 0;
     row.ranks = 0;  // the RankRows are now below `purged_turn`
+    row.level_turns.clear();
     row.levels = 0;
     row.droppable = false;
     set_parked(row, false);
@@ -167,15 +169,32 @@ class Groups {
     if (queue == nullptr || queue->removed) return 0;
     std::uint64_t count = 0;
     for (std::uint8_t level = 0; level < limits::priority_count; ++level) {
-      const RankRow::Key end{id, static_cast<std::uint8_t>(level + 1), 0, 0};
       auto next = count < max ? next_in_ring(*queue, level) : std::nullopt;
-      for (; next && ++count < max; ++next->group) {
-        const auto found = tables_.template first<RankRow>({id, level, next->turn, next->group + 1}, end);
-        if (!found) break;
-        next = found->key;
-      }
+      while (next && ++count < max) next = rank_after(*next);
     }
     return count;
+  }
+
+  /// Whether one of the first `max` groups of some ring is in another ring too.
+  bool spans_levels(QueueId id, std::uint64_t max) const {
+    QueueContext* queue = queues_.find(id);
+    if (queue == nullptr || queue->removed || queue->is_fifo() || !queue->has_lane(limits::group_lane))
+      return false;
+    unsigned rings = 0;
+    for (std::uint8_t level = 0; level < limits::priority_count; ++level) {
+      if (next_in_ring(*queue, level)) rings |= 1U << level;
+    }
+    if (std::popcount(rings) < 2) return false;
+    for (; rings != 0; rings &= rings - 1) {
+      const auto level = static_cast<std::uint8_t>(std::countr_zero(rings));
+      auto rank = next_in_ring(*queue, level);
+      for (std::uint64_t reads = 0; rank && reads < max; ++reads) {
+        const auto row = tables_.template find<GroupRow>({id, rank->group});
+        if (row && std::popcount(row->ranks) > 1) return true;
+        rank = rank_after(*rank);
+      }
+    }
+    return false;
   }
 
   /// Updates the group's rings, held count and rate timer. Call it after any change that may open or close
@@ -202,13 +221,41 @@ class Groups {
     }
   }
 
-  /// Moves a group that was just served to the back of its rings (S29).
-  void move_to_back(QueueContext& queue, std::uint64_t number, GroupRow& row) {
-    const unsigned ranks = row.ranks;
-    if (ranks == 0) return;
-    leave_rings(queue, number, row, ranks);
+  /// Moves a group that was just served at this level, in its regular turn, to the back of the ring (S29).
+  void move_to_back(QueueContext& queue, std::uint64_t number, GroupRow& row, std::uint8_t level) {
+    unsigned moved = row.ranks;
+    if (moved == 0) return;
+    // Only an entry of version 12 creates `level_turns`. An older one that follows it must not discard them.
+    if (entry_.rules().has_turn_per_level() || !row.level_turns.empty()) {
+      moved &= 1U << level;
+      for (unsigned others = row.ranks & ~moved; others != 0; others &= others - 1) {
+        const auto other = static_cast<std::uint8_t>(std::countr_zero(others));
+        if (row.turns_at(other).empty()) row.add_turn({other, row.turn});
+      }
+    }
+    leave_rings(queue, number, row, moved);
     row.turn = ++queue.row.turn;
-    join_rings(queue, number, row, ranks);
+    join_rings(queue, number, row, moved);
+  }
+
+  /// Gives a group a turn back that a delivery has spent, unless it is not in that level's ring now (S110).
+  void return_turn(QueueContext& queue, std::uint64_t number, LevelTurn spent) {
+    GroupRow& row = require(queue, number).row;
+    const std::size_t turns = row.turns_at(spent.level).size();
+    if ((row.ranks >> spent.level & 1U) == 0 || turns > limits::returned_turns_max) return;
+    const std::uint64_t before = row.next_turn(spent.level);
+    if (turns == 0) row.add_turn({spent.level, row.turn});
+    row.add_turn(spent);
+    move_rank(queue, {queue.id, spent.level, before, number}, row.next_turn(spent.level));
+  }
+
+  /// Removes the returned turn in which a group was just served, unless it has left that ring since.
+  void spend_returned_turn(QueueContext& queue, std::uint64_t number, GroupRow& row, std::uint8_t level) {
+    if ((row.ranks >> level & 1U) == 0) return;
+    const auto first = std::ranges::lower_bound(row.level_turns, LevelTurn{level, 0});
+    const RankRow::Key before{queue.id, level, first->turn, number};
+    row.level_turns.erase(first);
+    move_rank(queue, before, row.next_turn(level));
   }
 
   /// Records that a message of a group became ready. The caller writes the `MessageRow`.
@@ -411,7 +458,8 @@ class Groups {
     row.ranks = static_cast<std::uint16_t>(row.ranks & ~levels);
     for (; levels != 0; levels &= levels - 1) {
       const auto level = static_cast<std::uint8_t>(std::countr_zero(levels));
-      tables_.template erase<RankRow>({queue.id, level, row.turn, number});
+      tables_.template erase<RankRow>({queue.id, level, row.next_turn(level), number});
+      std::erase_if(row.level_turns, [level](const LevelTurn& one) { return one.level == level; });
     }
   }
 
@@ -423,6 +471,22 @@ class Groups {
       tables_.template insert<RankRow>(key, RankRow{});
       queue.ranks[level].note(key);
     }
+  }
+
+  void move_rank(QueueContext& queue, RankRow::Key key, std::uint64_t turn) {
+    if (turn == key.turn) return;
+    tables_.template erase<RankRow>(key);
+    key.turn = turn;
+    tables_.template insert<RankRow>(key, RankRow{});
+    queue.ranks[key.level].note(key);
+  }
+
+  /// The next group in the same ring.
+  std::optional<RankRow::Key> rank_after(const RankRow::Key& key) const {
+    const RankRow::Key end{key.queue, static_cast<std::uint8_t>(key.level + 1), 0, 0};
+    const auto found = tables_.template first<RankRow>({key.queue, key.level, key.turn, key.group + 1}, end);
+    if (!found) return std::nullopt;
+    return found->key;
   }
 
   /// The latest end of a retry delay among the ready messages of a FIFO group, or 0. Messages with such a

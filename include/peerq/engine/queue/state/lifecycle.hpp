@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/poison_rules.hpp"
 #include "peerq/engine/commands/reply.hpp"
@@ -116,15 +117,19 @@ class Lifecycle {
     return requeue(queue, key, row, delay_ms);
   }
 
-  /// Ends a lease without counting the attempt (S20). An unseen message also takes its id back (S110).
+  /// Ends a lease without counting the attempt (S20). An unseen message also takes its id and its turn back
+  /// (S110).
   void release(QueueContext& queue, const MessageKey& key, MessageRow row, bool is_unseen,
                std::int64_t delay_ms = 0) {
     row.returned_unseen = is_unseen && entry_.rules().returns_unseen();
     std::optional<MessageDeduplicationRow> id;
     if (row.returned_unseen && row.remembers_id) id = messages_.deduplication_of(key);
+    const std::uint64_t turn = row.returned_unseen ? row.spent_turn : 0;
     messages_.take_out(queue, key, row);
     if (!PEERQ_PLANTED(release_counts) && row.receive_count > 0) --row.receive_count;
-    if (requeue(queue, key, row, delay_ms) && id) holders_.restore(queue, key, row, *id);
+    if (!requeue(queue, key, row, delay_ms)) return;
+    if (turn != 0) return_turn(queue, key, row, turn);
+    if (id) holders_.restore(queue, key, row, *id);
   }
 
   /// Whether the group's leases end and are extended together (S44, S87).
@@ -150,6 +155,12 @@ class Lifecycle {
   }
 
  private:
+  void return_turn(QueueContext& queue, const MessageKey& key, const MessageRow& row, std::uint64_t turn) {
+    if (row.group != 0) return groups_.return_turn(queue, row.group, {row.priority, turn});
+    auto& turns = queue.lanes[key.sequence.lane()].row.returned_turns;
+    if (turns.size() < limits::returned_turns_max) turns.insert(std::ranges::upper_bound(turns, turn), turn);
+  }
+
   /// Returns false if the message left the queue.
   bool expire_lease(QueueContext& queue, const MessageKey& key, MessageRow& row) {
     queue.count(EventKind::lease_lapsed);

@@ -55,9 +55,13 @@ class Messages {
     if (row.state == MessageState::fresh) {
       LaneRow& lane = queue.lanes[key.sequence.lane()].row;
       if (lane.cursor == key.sequence.number()) ++lane.cursor;
+    } else if (row.state == MessageState::ready && row.returned_unseen && row.group == 0) {
+      // A lane never leaves its ring, so it would otherwise keep the turn for a message that is sent later.
+      auto& returned_turns = queue.lanes[key.sequence.lane()].row.returned_turns;
+      if (!returned_turns.empty()) returned_turns.pop_back();
     } else if (row.state == MessageState::in_flight) {
       row.deadline = row.latest_deadline = LeaseTime{};
-      row.attempt_token = 0;
+      row.attempt_token = row.spent_turn = 0;
       row.session = SessionId(0);
       row.remembers_id = false;
       if (queue.config.options.max_in_flight != 0) queue.announce();
@@ -301,6 +305,7 @@ class Messages {
     grant.id = row.id(key);
     grant.receive_count = row.receive_count;
     grant.expired_leases = row.expired_leases;
+    grant.keeps_turn = row.spent_turn != 0;
     grant.deadline = row.deadline;
     grant.first_sent = row.first_sent;
     if (row.expires.ms != 0)
