@@ -87,7 +87,7 @@ TEST_CASE("S110 a turn belongs to the group, so an older message that has failed
   Letters shard;
   shard.put("ab", 6);
   const Grant failed = shard.receive_one(shard.queue);
-  shard.return_unseen(shard.fill_window(6));
+  shard.return_unseen(shard.fill_window(5));
   shard.nack(shard.queue, failed.lease);
   CHECK(shard.work(1) == "b");
   CHECK(shard.receive_one(shard.queue).id == failed.id);
