@@ -257,9 +257,9 @@ TEST_CASE("S127 a job waits for room in the next queue although it sends to its 
   send_numbers(rig.jobs, 3);
   Numbers started;
   const Consumer consumer(rig.jobs, [&](const Delivery& job) {
-    if (job.body() == "follow-up") return done;
+    if (job.body() == "f") return done;
     started.push_back(number_of(job));
-    return done_and(Transaction().send(rig.next, std::string(job.body())).send(rig.jobs, "follow-up"));
+    return done_and(Transaction().send(rig.next, std::string(job.body())).send(rig.jobs, "f"));
   });
   rig.run_for(5s);
   CHECK(started == Numbers{0});
