@@ -87,7 +87,7 @@ struct ConsumerOptions {
 };
 
 struct ConsumerStatistics {
-  /// Jobs that have ended, including failed ones. Those of a failed batch count when they have run singly.
+  /// Jobs that have ended, including failed ones. One that runs again after its batch has failed counts once.
   std::uint64_t handled = 0;
   std::uint64_t failed = 0;
   std::uint64_t leases_lost = 0;

@@ -275,6 +275,19 @@ void WorkerDriver::watch_window(SteadyTime time) {
   }
 }
 
+/// Under the lock. The ready messages have no free handler any more, so they return unless one becomes free
+/// soon.
+void WorkerDriver::limit_waiting(SteadyTime time) {
+  ReceiveWindow& window = intake_.window();
+  if (order_.ready() == 0 || (!window.adapts() && window.size() > 0)) return;
+  const AheadTerms terms{
+      .mark = window.begin_receive(), .until = time + window.hold(), .is_in_window = false};
+  order_.for_each_ready([&terms](Held& held) {
+    if (!held.ahead && !held.is_rerun) held.ahead = terms;
+  });
+  check_at(terms.until);
+}
+
 /// Sends the deletes that wait, returns the messages that a slow job holds up, and ends a rest.
 void WorkerDriver::check(SteadyTime armed_for) {
   Lock lock(mutex_);
@@ -326,7 +339,7 @@ void WorkerDriver::lose(const HeldPtr& held) {
 [[gnu::flatten]] std::size_t WorkerDriver::startable() const {
   const std::size_t ready = order_.ready();
   if (ready == 0 || progress_.is_stopping || intake_.has_surplus(occupancy())) return 0;
-  if (outbox_.is_held_back()) return 0;
+  if (outbox_.lacks_room()) return 0;
   if (batching_) return may_start_batch() ? 1 : 0;
   const std::size_t idle = intake_.slots() - progress_.running;
   if (progress_.leaving == 0) return std::min(ready, idle);

@@ -221,6 +221,7 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
   void advance_later();
   void check_leases_at(SteadyTime at);
   void watch_window(SteadyTime time);
+  void limit_waiting(SteadyTime time);
   void start(Requests& requests);
   void receive(const PlannedReceive& plan);
   void received(const PlannedReceive& plan, Result<std::vector<Delivery>>& result, bool is_message_corrupt);

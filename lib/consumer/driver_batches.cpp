@@ -12,8 +12,10 @@ void WorkerDriver::set_handlers(std::size_t handlers) {
   handlers_ = handlers;
   if (!batching_) return intake_.set_slots(handlers);
   if (order_.ready() == 0) batching_->end_wait();
-  intake_.set_slots(progress_.running + progress_.companions +
-                    batching_->room(free_handlers(), progress_.rerunning));
+  std::size_t room = batching_->room(free_handlers(), progress_.rerunning);
+  // The nack of one job of a failed batch must not displace another.
+  if (order_.reruns() > 0) room += progress_.settling - progress_.leaving - progress_.rerunning;
+  intake_.set_slots(progress_.running + progress_.companions + room);
 }
 
 /// Under the lock. Without a window, a handler's next batch starts when the deletes of its last are durable.
@@ -24,7 +26,9 @@ bool WorkerDriver::may_start_batch() const {
 
 /// The messages now wait for their own handler, so they leave the window.
 void WorkerDriver::collect_batch() {
-  if (!batching_ || order_.ready() == 0 || free_handlers() == 0 || progress_.is_stopping) return;
+  if (!batching_ || order_.ready() == 0 || free_handlers() == 0 || progress_.is_stopping ||
+      outbox_.lacks_room())
+    return;
   const SteadyTime time = now();
   if (batching_->is_due(time)) return;
   if (is_outdated(order_.first_ahead(), time)) close_window();
@@ -49,14 +53,7 @@ void WorkerDriver::fill_batch(Held& first) {
     ++progress_.companions;
   }
   set_handlers(handlers_);
-  ReceiveWindow& window = intake_.window();
-  if (order_.ready() == 0 || !window.adapts()) return;
-  const AheadTerms terms{
-      .mark = window.begin_receive(), .until = time + window.hold(), .is_in_window = false};
-  order_.for_each_ready([&terms](Held& held) {
-    if (!held.ahead && !held.is_rerun) held.ahead = terms;
-  });
-  check_at(terms.until);
+  limit_waiting(time);
 }
 
 /// Under the lock, when the job's settlement has ended. Its lease is still live.

@@ -69,7 +69,7 @@ void WorkerDriver::committed(const Shipment& shipment, SteadyTime sent_at) {
   } else {
     note_delete(sent_at);
   }
-  outbox_.end(shipment, /*has_committed=*/true);
+  outbox_.end(shipment, errc::ok);
   for (const FinishedWork& work : shipment.work) {
     for (const HeldPtr& job : work.jobs) {
       leases_->forget(job);
@@ -91,15 +91,18 @@ void WorkerDriver::refused(Shipment shipment, const Error& error, SteadyTime sen
   if (!lacks_room && !fails_job && !fails_batch && !is_divided)
     report({error.code, fmt::format("a job's delete and sends have failed: {}", error.text())});
 
+  const bool adds_to_own = lacks_room && adds_to(queue_, shipment.work.front());
+
   Lock lock(mutex_);
+  if (adds_to_own) due().reads_options = true;  // for the next refusal, if the queue has become bounded
   if (is_divided) {
     outbox_.divide(std::move(shipment), error.code);
-  } else if (lacks_room && !adds_to(queue_, shipment.work.front())) {
+  } else if (lacks_room && !(adds_to_own && intake_.window().is_bounded())) {
     const bool was_stopped = shipment.wait.stop_requested();
     outbox_.hold_back(std::move(shipment));
     if (was_stopped || !may_wait_for_room()) return_held_back(outbox_.take_waiting(), error);
   } else {
-    outbox_.end(shipment, /*has_committed=*/false);
+    outbox_.end(shipment, error.code);
     if (lacks_room) {
       // If its own queue is the full one, only the jobs behind it can make room.
       return_held_back({std::move(shipment.work.front())}, error);
@@ -128,6 +131,7 @@ bool WorkerDriver::may_wait_for_room() const {
 
 /// Under the lock. The jobs must return while their leases last, or they would use an attempt.
 void WorkerDriver::review_wait_for_room() {
+  limit_waiting(now());
   if (may_wait_for_room()) return check_at(std::min(outbox_.latest_return(), now() + room_wait));
   if (!outbox_.wait_source().stop_requested()) due().room_wait = outbox_.wait_source();
 }

@@ -151,7 +151,7 @@ void WorkerDriver::finish_all(Lock lock, DecidedJobs decided, bool may_commit) {
 /// Under the lock.
 void WorkerDriver::note_outcome(Held& job, const Decision& decision) noexcept {
   job.is_leaving = !progress_.is_stopping && !job.lost && removes_message(decision);
-  if (!decision.runs_singly) ++progress_.handled;
+  if (!job.is_rerun) ++progress_.handled;
   if (decision.failed) ++progress_.failed;
   if (decision.failed || job.lost) intake_.window().note_failure(job.delivery);
   // Such a job keeps its slot for a while, so that the worker does not run through the backlog.

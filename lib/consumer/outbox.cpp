@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <optional>
 #include <ranges>
 #include <utility>
 
@@ -52,7 +53,7 @@ void Outbox::add(HeldList jobs, Outcome outcome) {
 }
 
 /// How many of the first handlers one transaction can serve, without a change in the order of their sends. It
-/// stores the copies of a publish after all direct sends (S99).
+/// stores the copies of its publishes after all direct sends (S99), topic by topic.
 std::size_t Outbox::count_joinable() const {
   if (spans_partitions_) return 1;
   const auto part_of = [](const FinishedWork& work) {
@@ -61,14 +62,15 @@ std::size_t Outbox::count_joinable() const {
   std::size_t count = 0;
   std::size_t operations = 0;
   std::size_t bytes = 0;
-  bool has_published = false;
+  // The topic of the publishes so far, or 0 if there are several.
+  std::optional<QueueId> topic;
   for (const FinishedWork& work : waiting_ | std::views::take(joined_max_)) {
-    const bool follows_publish = has_published;
+    const std::optional<QueueId> earlier_topic = topic;
     bool fits = part_of(work) == part_of(waiting_.front());
     for (const auto& send : Access::sends(*work.outcome.sends)) {
-      const bool is_publish = Access::handle(send.queue)->is_topic;
-      fits = fits && (is_publish || !follows_publish);
-      has_published = has_published || is_publish;
+      const QueueHandle& target = *Access::handle(send.queue);
+      fits = fits && earlier_topic.value_or(target.id) == target.id;
+      if (target.is_topic) topic = topic.value_or(target.id) == target.id ? target.id : QueueId();
       bytes += size_of(send.message.body, send.message.options);
     }
     operations += work.jobs.size() + work.outcome.sends->size();
@@ -78,17 +80,21 @@ std::size_t Outbox::count_joinable() const {
   return std::max<std::size_t>(count, 1);
 }
 
-/// How many of the first handlers send to no bounded queue. None of them has to wait while a later one
-/// commits.
-std::size_t Outbox::count_unbounded() const {
+/// How many of the first handlers can each have a transaction in flight. None may have to wait for room while
+/// a later one commits, so their queues are unbounded. A handle's limits can be outdated, so they also need
+/// the same room.
+std::size_t Outbox::count_separable() const {
+  const auto target_of = [](const auto& send) { return Access::handle(send.queue)->id; };
   const auto is_bounded = [](const auto& send) {
     const QueueHandle& target = *Access::handle(send.queue);
     return target.max_messages || target.max_bytes;
   };
-  const auto found = std::ranges::find_if(waiting_, [&](const FinishedWork& work) {
-    return std::ranges::any_of(Access::sends(*work.outcome.sends), is_bounded);
+  const auto& first = Access::sends(*waiting_.front().outcome.sends);
+  if (has_lacked_room_ || std::ranges::any_of(first, is_bounded)) return 0;
+  const auto other = std::ranges::find_if_not(waiting_, [&](const FinishedWork& work) {
+    return std::ranges::equal(Access::sends(*work.outcome.sends), first, {}, target_of, target_of);
   });
-  return static_cast<std::size_t>(found - waiting_.begin());
+  return static_cast<std::size_t>(other - waiting_.begin());
 }
 
 /// Work that cannot be joined still shares a commit, with a transaction for each handler.
@@ -96,7 +102,7 @@ std::vector<Shipment> Outbox::begin() {
   PEERQ_ASSERT(is_due() && !waiting_.empty());
   const std::size_t joined = is_held_back_ ? 1 : count_joinable();
   const bool is_cut = joined < std::min(waiting_.size(), joined_max_);
-  const std::size_t separate = is_cut && !is_held_back_ ? count_unbounded() : 0;
+  const std::size_t separate = is_cut && !is_held_back_ ? count_separable() : 0;
   const bool separates = separate > 2 * joined;
   std::vector<Shipment> shipments(separates ? separate : 1);
   for (std::size_t i = 0; i < (separates ? separate : joined); ++i) {
@@ -113,11 +119,13 @@ std::vector<Shipment> Outbox::begin() {
   return shipments;
 }
 
-void Outbox::end(const Shipment& shipment, bool has_committed) noexcept {
+void Outbox::end(const Shipment& shipment, errc result) noexcept {
   PEERQ_ASSERT(in_flight_ > 0 && jobs_ >= jobs_in(shipment) + unsent_);
   --in_flight_;
   jobs_ -= jobs_in(shipment);
-  if (has_committed) joined_max_ = std::min(2 * joined_max_, limits::batch_max);
+  lacks_room_ = is_held_back_ && !shipment.wait.stop_possible();
+  if (result == errc::cross_shard) spans_partitions_ = false;  // joining was not the cause
+  if (result == errc::ok) joined_max_ = std::min(2 * joined_max_, limits::batch_max);
   if (!shipment.wait.stop_possible()) return;
   is_held_back_ = false;
   held_back_.clear();
@@ -125,6 +133,7 @@ void Outbox::end(const Shipment& shipment, bool has_committed) noexcept {
 
 void Outbox::divide(Shipment shipment, errc cause) {
   PEERQ_ASSERT(shipment.work.size() > 1);
+  lacks_room_ = cause == errc::queue_full;
   if (cause == errc::cross_shard) {
     spans_partitions_ = true;
   } else {
@@ -135,7 +144,7 @@ void Outbox::divide(Shipment shipment, errc cause) {
 
 void Outbox::hold_back(Shipment shipment) {
   PEERQ_ASSERT(shipment.work.size() == 1);
-  is_held_back_ = true;
+  is_held_back_ = lacks_room_ = has_lacked_room_ = true;
   put_back(std::move(shipment));
 }
 
@@ -162,7 +171,7 @@ SteadyTime Outbox::latest_return() const noexcept {
 std::deque<FinishedWork> Outbox::take_waiting() {
   for (const FinishedWork& work : waiting_) jobs_ -= work.jobs.size();
   unsent_ = 0;
-  is_held_back_ = false;
+  is_held_back_ = lacks_room_ = false;
   held_back_.clear();
   return std::exchange(waiting_, {});
 }

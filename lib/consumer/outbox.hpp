@@ -50,13 +50,15 @@ class Outbox {
   /// methods below.
   std::vector<Shipment> begin();
   /// Its jobs leave the outbox, whether or not it has committed.
-  void end(const Shipment& shipment, bool has_committed) noexcept;
+  void end(const Shipment& shipment, errc result) noexcept;
   /// It has the work of several handlers, and was refused with `cause`.
   void divide(Shipment shipment, errc cause);
   /// It has the work of one handler, and found a `block` queue full.
   void hold_back(Shipment shipment);
 
-  /// The first work waits for room, so no job may start.
+  /// The last transaction has found a queue full, so no job may start.
+  bool lacks_room() const noexcept { return lacks_room_; }
+  /// The first work waits for room.
   bool is_held_back() const noexcept { return is_held_back_; }
   /// Stopping the returned source ends that wait.
   std::stop_source wait_source() const noexcept { return wait_; }
@@ -67,7 +69,7 @@ class Outbox {
 
  private:
   std::size_t count_joinable() const;
-  std::size_t count_unbounded() const;
+  std::size_t count_separable() const;
   void put_back(Shipment shipment);
 
   /// In the order of their numbers.
@@ -80,6 +82,8 @@ class Outbox {
   std::size_t joined_max_ = limits::batch_max;
   /// The sends of different jobs have gone to different partitions, which no transaction can join (S80).
   bool spans_partitions_ = false;
+  bool lacks_room_ = false;
+  bool has_lacked_room_ = false;
   bool is_held_back_ = false;
   std::stop_source wait_{std::nostopstate};
   /// The jobs of the transaction that waits.

@@ -48,7 +48,8 @@ ReceiveWindow::ReceiveWindow(const Queue& queue, std::optional<std::uint32_t> pr
       prefetch_(prefetch),
       batch_size_(batch_size),
       replaces_messages_(queue_->deduplication_mode == DeduplicationMode::keep_last),
-      known_{.max_receives = queue_->max_receives != nullptr ? queue_->max_receives->value.load() : 0},
+      known_{.max_receives = queue_->max_receives != nullptr ? queue_->max_receives->value.load() : 0,
+             .is_bounded = queue_->max_messages || queue_->max_bytes},
       is_suspended_(!prefetch || is_last_attempt(/*receive_count=*/1)) {}
 
 void ReceiveWindow::review_queue() noexcept {

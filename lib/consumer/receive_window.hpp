@@ -142,12 +142,13 @@ class ReceiveWindow {
   void note_delete(std::chrono::nanoseconds took) noexcept;
 
   // The queue's options, which can change while a consumer runs. Until they are set, only a fixed
-  // window opens, and the limit on attempts is that of the queue's handle.
+  // window opens, and the limits are those of the queue's handle.
 
   bool needs_options() const noexcept { return prefetch_ ? *prefetch_ > 0 : adapts() && was_turn_quick_; }
   /// Whether the caller should now read them and call `set_options`; at most once a second.
   bool begin_read(SteadyTime now) noexcept;
   void set_options(const QueueOptions& options) noexcept;
+  bool is_bounded() const noexcept { return known_.is_bounded; }
   bool is_last_attempt(std::uint32_t receive_count) const noexcept {
     return known_.max_receives != 0 && receive_count >= known_.max_receives;
   }
