@@ -3,7 +3,6 @@
 #include "consumer/driver.hpp"
 
 #include <algorithm>
-#include <ranges>
 #include <span>
 
 #include "api/queue/known_options.hpp"
@@ -108,8 +107,7 @@ void WorkerDriver::start(Requests& requests) {
   const bool settles =
       !requests.deletes.empty() || !requests.shipments.empty() || !requests.settlements.empty();
   if (settles && !node::SubmitBatch::is_open()) batch.emplace();
-  for (auto&& deletes : requests.deletes | std::views::as_rvalue | std::views::chunk(limits::batch_max))
-    send_deletes(std::ranges::to<HeldList>(deletes));
+  if (!requests.deletes.empty()) send_deletes(std::move(requests.deletes));
   for (Shipment& shipment : requests.shipments) ship(std::move(shipment));
   for (const auto& [job, decision] : requests.settlements) settle(job, decision, {});
   if (!requests.releases.empty()) send_releases(requests.releases);
@@ -187,6 +185,7 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
                               (progress_.releasing > 0 && intake_.window().has_closed_since(plan.mark));
   const std::size_t free_slots =
       follows_window ? 0 : intake_.slots() - std::min(intake_.slots(), occupancy());
+  const std::size_t in_order = intake_.count_in_order(plan, arrived, held_);
   const Held* last_ahead = nullptr;
   for (std::size_t i = 0; i < arrived.size(); ++i) {
     auto held = std::make_shared<Held>(std::move(arrived[i]));
@@ -194,6 +193,7 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
     held->runs_alone = intake_.isolation().is_on() && intake_.isolation().must_run_alone(held->delivery);
     held->since = time;
     held->ahead = intake_.terms_of(plan, i, held->delivery, i < free_slots, time);
+    if (i >= in_order) held->ahead = AheadTerms{.mark = plan.mark, .until = time};
     if (held->ahead) last_ahead = held.get();
     held_.insert(held);
     check_leases_at(leases_->watch(held));

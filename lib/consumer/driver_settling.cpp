@@ -71,7 +71,11 @@ void WorkerDriver::finish(Lock lock, const HeldPtr& held, const Decision& decisi
     }
     check_at(held->since + intake_.window().hold());
   } else {
+    // FIFO groups get their next turns in the order of their deletes.
+    HeldList earlier;
+    if (held->group_lease() != nullptr) earlier.swap(unsent_);
     lock.unlock();
+    if (!earlier.empty()) send_deletes(std::move(earlier));
     settle(held, decision, std::move(answer));
     lock.lock();
   }
@@ -266,6 +270,11 @@ void WorkerDriver::flush_deletes() {
 }
 
 void WorkerDriver::send_deletes(HeldList messages) {
+  if (messages.size() > limits::batch_max) {
+    for (const auto& part : messages | std::views::chunk(limits::batch_max))
+      send_deletes(HeldList(std::from_range, part));
+    return;
+  }
   std::vector<Delivery> deliveries;
   deliveries.reserve(messages.size());
   for (const auto& held : messages) deliveries.push_back(held->delivery);

@@ -84,6 +84,19 @@ void WorkerIntake::end_receive(const PlannedReceive& plan, std::span<const Deliv
   isolation_.note_arrival(arrived, held, now);
 }
 
+std::size_t WorkerIntake::count_in_order(const PlannedReceive& plan, std::span<const Delivery> arrived,
+                                         const HeldSet& held) const {
+  if (!fifo_ || arrived.size() <= plan.ahead_from) return arrived.size();
+  std::uint8_t highest = 0;
+  for (const HeldPtr& one : held) highest = std::max(highest, Access::state(one->delivery)->priority);
+  for (std::size_t i = 0; i < arrived.size(); ++i) {
+    const std::uint8_t level = Access::state(arrived[i])->priority;
+    if (i >= plan.ahead_from && level < highest) return i;
+    highest = std::max(highest, level);
+  }
+  return arrived.size();
+}
+
 /// A loop that is not asking may never come back, so its free slot counts for nothing.
 std::optional<AheadTerms> WorkerIntake::terms_of(const PlannedReceive& plan, std::size_t position,
                                                  const Delivery& delivery, bool has_slot,

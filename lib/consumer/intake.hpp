@@ -75,6 +75,11 @@ class WorkerIntake {
   /// a slot is free for it now.
   std::optional<AheadTerms> terms_of(const PlannedReceive& plan, std::size_t position,
                                      const Delivery& delivery, bool has_slot, SteadyTime now) const noexcept;
+  /// How many of the first messages of this receive may start. A FIFO group cannot deliver while the worker
+  /// holds its job, so a message of a lower level that is received ahead would pass the group's next one
+  /// (S26).
+  std::size_t count_in_order(const PlannedReceive& plan, std::span<const Delivery> arrived,
+                             const HeldSet& held) const;
   std::size_t receives() const noexcept { return receives_; }
   /// A receive for `ReceiveFor::loops` is in flight. There is at most one, and it ends with the next commit.
   bool is_refilling() const noexcept { return is_refilling_; }
