@@ -17,7 +17,6 @@
 #include "rolling_upgrade.hpp"
 #include "stage.hpp"
 #include "support/net/local_peers.hpp"
-#include "support/paths.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::upgrade {
@@ -117,13 +116,6 @@ void run_directory_trials(const std::string& directory, const Version& released,
   run_format_trial(directory, released);
 }
 
-/// The programs that tests/release/compatibility/build_release.sh has built below `directory`.
-Version released_version(const std::string& directory, const std::string& commit) {
-  const std::string programs =
-      (std::filesystem::absolute(directory) / commit / "build/release/bin/").string();
-  return {commit, programs + "peerq", programs + "example_compatibility"};
-}
-
 std::string words_of(const Counts& counts) {
   return fmt::format(
       "upgraded_peers {} rolled_back_peers {} keyed_messages {} snapshots {} digest_checks {} "
@@ -160,10 +152,8 @@ int run(int count, char** arguments) {
       ->check(CLI::ExistingDirectory);
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
   const Version refused = released_version(release_dir, "31c220f4");
-  const Version released = released_version(release_dir, "e813f416");
-  const Version current{.name = "current",
-                        .tool = test::program_dir() + "peerq",
-                        .client = test::program_dir() + "compatibility"};
+  const Version released = released_version(release_dir, last_release);
+  const Version current = current_version();
 
   test::TemporaryDirectory scratch("upgrade", test::TemporaryDirectory::Where::disk);
   Counts counts;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "peerq/cluster.hpp"
+#include "support/paths.hpp"
 
 namespace peerq::upgrade {
 
@@ -20,6 +21,16 @@ std::string created_directory(std::string path) {
 }
 
 }  // namespace
+
+Version released_version(const std::string& directory, const std::string& commit) {
+  const std::string programs =
+      (std::filesystem::absolute(directory) / commit / "build/release/bin/").string();
+  return {commit, programs + "peerq", programs + "example_compatibility"};
+}
+
+Version current_version() {
+  return {"current", test::program_dir() + "peerq", test::program_dir() + "compatibility"};
+}
 
 Stage::Stage(std::string directory)
     : directory_(created_directory(std::move(directory))), authority_(directory_, "authority") {

@@ -20,6 +20,12 @@ struct Version {
   std::string client;
 };
 
+inline constexpr const char* last_release = "e813f416";
+
+/// The programs that tests/release/compatibility/build_release.sh has built below `directory`.
+Version released_version(const std::string& directory, const std::string& commit);
+Version current_version();
+
 using namespace std::chrono_literals;
 using test::Child;
 using test::wait_until;
