@@ -26,7 +26,7 @@ soak_options() {
   echo "$given"
 }
 
-# The programs that soak_upgrade starts: those of this tree, and those of the releases.
+# The programs that soak_upgrade and soak_workers start: those of this tree, and those of the releases.
 build_all_versions() {
   need released
   build $soak_tree peerq_peerq compatibility
@@ -72,7 +72,7 @@ run_soak() {
   esac
   [ -z "$left_out" ] || [ "$quick:$only" = 1: ] || wrong_usage "--no-simulations needs --quick, and no --only"
   [ "$only$plant" = "$only" ] || [ "$only" != fuzz ] || wrong_usage "planted bugs are not fuzzed"
-  [ -z "$plant" ] || [ "$only" != upgrade ] || wrong_usage "the soak upgrade takes no planted bug"
+  case $only:$plant in upgrade:?* | workers:?*) wrong_usage "the soak $only takes no planted bug" ;; esac
   case $soak_tree:$only:$plant in
     release:planted:* | release:fuzz:* | release:separate:* | release:*:?*)
       wrong_usage "planted bugs, fuzz and separate have trees of their own, and take no --release"
@@ -104,7 +104,7 @@ soak_only() {
   [ "$only" != fuzz ] || need clang
   case $only in partition | bridge | links | deploys) need network ;; esac
   build "$preset" "soak_$only" peerq_preloads
-  [ "$only" != upgrade ] || build_all_versions
+  case $only:$quick in upgrade:* | workers:) build_all_versions ;; esac
   options=$(soak_options "$options" "$(soak_amount "$only" $column)")
   exec "$root/tools/dev/soak_one.sh" "$(bin_dir "$preset")" "$only" $options
 }
@@ -177,7 +177,7 @@ write_quick_soak() {
     [ "$name" != links ] || echo 'set_tests_properties("soak links" PROPERTIES COST 50 PROCESSORS 1)'
     # These check limits on real time.
     case $name in
-      partition | deploys) echo "set_tests_properties(\"soak $name\" PROPERTIES RUN_SERIAL TRUE)" ;;
+      partition | deploys | workers) echo "set_tests_properties(\"soak $name\" PROPERTIES RUN_SERIAL TRUE)" ;;
     esac
   done >"$directory/CTestTestfile.cmake"
 }

@@ -4,9 +4,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <csignal>
 #include <functional>
 #include <new>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -60,11 +62,18 @@ class ForkedProcess {
     crash::wait_for(std::exchange(id_, 0));
   }
 
+  /// How the process has ended; empty while it runs. Does not wait. Call it only while `id` is not 0.
+  std::optional<crash::Ended> ended() {
+    const auto how = crash::wait_for(id_, std::chrono::milliseconds(0));
+    if (how) id_ = 0;
+    return how;
+  }
+
   /// Waits for the end. Returns whether `work` has returned.
   bool succeeds() {
-    const auto ended = crash::wait_for(id_, wait_limit);
-    if (ended) id_ = 0;
-    return ended && ended->clean();
+    const auto how = crash::wait_for(id_, wait_limit);
+    if (how) id_ = 0;
+    return how && how->clean();
   }
 
  private:
