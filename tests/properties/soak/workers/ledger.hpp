@@ -48,7 +48,7 @@ struct LaneLedger {
   /// What each stage's last kill left behind, and the room in the `block` queue when its sender died.
   std::array<Count, stages_max> leases;
   Count room;
-  /// The jobs in the last queue after the last round.
+  /// The jobs in the last queue after the last kill.
   Count finished;
 };
 

@@ -123,16 +123,15 @@ class Round {
 void kill_workers(const Lane& lane, std::uint64_t seed) {
   log_errors_of(lane);
   test::Random random(seed, lane.index);
-  const auto tend_queues = [&lane] { run_step("process that tends the queues", [&lane] { tend(lane); }); };
   // Workers that run at the same time slow each other down, which narrows their windows.
   std::this_thread::sleep_for(lease * lane.index / lane.ledger->lanes.size());
-  tend_queues();
-  while (!lane.ledger->phase.is_over) {
+  do {
+    run_step("process that tends the queues", [&lane] { tend(lane); });
+    if (lane.ledger->phase.is_over) return;
     Round round(lane, random);
     round.await_kills();
     round.count();
-    tend_queues();
-  }
+  } while (!lane.ledger->phase.is_over);
 }
 
 void drain(const Lane& lane) {

@@ -8,7 +8,8 @@
 
 namespace peerq::workers {
 
-/// Runs rounds until the phase is over. In a round, each stage's worker starts, works and is killed.
+/// Creates the queues, and runs rounds until the phase is over. In a round, each stage's worker starts, works
+/// and is killed.
 void kill_workers(const Lane& lane, std::uint64_t seed);
 
 /// Runs workers that are not killed, and audits the lane.

@@ -36,7 +36,7 @@ constexpr std::uint32_t group_count = 100;
 constexpr std::uint32_t jobs_per_batch = 32;
 constexpr std::uint64_t block_queue_size = 128;
 /// The first queue is refilled to this, so that it still has a backlog when its worker dies.
-constexpr std::uint64_t backlog = 3 * fuse_max;
+constexpr std::uint64_t backlog = fuse_max + 2 * group_count;
 /// One job in so many fails its first attempt in each stage.
 constexpr std::uint32_t failure_period = 211;
 
@@ -205,13 +205,13 @@ void survey(const Lane& lane, std::uint32_t stage) {
   };
   lane.state().leases.at(stage) = statistics_of(stage).in_flight;
   if (stage == held_back_stage) lane.state().room = block_queue_size - size_of(statistics_of(stage + 1));
+  lane.state().finished = size_of(statistics_of(lane.stages()));
   client.close().value();
 }
 
 void tend(const Lane& lane) {
   Client client = lane.open_service(lane.name());
   const std::vector<Queue> queues = open_queues(lane, client);
-  lane.state().finished = size_of(queues.back().statistics().value());
   refill(lane, queues.front(), size_of(queues.front().statistics().value()));
   const auto has_no_lease = [](const Queue& queue) { return queue.statistics().value().in_flight == 0; };
   test::wait_until(
