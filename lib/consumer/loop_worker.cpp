@@ -20,11 +20,6 @@ bool is_last_job_of(const JobLoop& loop, const Delivery& delivery) noexcept {
   return loop.job != nullptr && Access::state(loop.job->delivery) == Access::state(delivery);
 }
 
-/// A job of a batch is deleted like any other message, and the batch goes on.
-bool is_job_of(const JobLoop& loop, const Delivery& delivery) noexcept {
-  return is_last_job_of(loop, delivery) && loop.job->is_running() && loop.job->companions.empty();
-}
-
 }  // namespace
 
 LoopWorker::LoopWorker(Queue queue, const WorkerOptions& options)
@@ -57,6 +52,12 @@ void LoopWorker::end_job_of(JobLoop& loop) {
   if (job != nullptr && job->is_running()) let_go(job);
 }
 
+/// Under the lock. A job of a batch, even the only one, is deleted like any other message, and the batch goes
+/// on.
+bool LoopWorker::is_job_of(const JobLoop& loop, const Delivery& delivery) const noexcept {
+  return is_last_job_of(loop, delivery) && loop.job->is_running() && !takes_batches();
+}
+
 void LoopWorker::erase(const LoopPtr& loop, const Delivery& delivery, SettleAnswer answer) {
   Lock lock(mutex());
   if (!is_job_of(*loop, delivery)) {
@@ -75,8 +76,7 @@ void LoopWorker::erase(const LoopPtr& loop, const Delivery& delivery, SettleAnsw
   };
   const ReceiveWindow& window = intake().window();
   const bool may_lose_turn = !loop->options.is_worker && window.loses_turns();
-  if (loop->is_prompt && !may_lose_turn && !takes_batches() &&
-      window.may_receive_with_delete(delivery, now()))
+  if (loop->is_prompt && !may_lose_turn && window.may_receive_with_delete(delivery, now()))
     erasing_.push_back(loop);
   const HeldPtr job = std::exchange(loop->job, nullptr);
   if (node().contain([&] { finish(std::move(lock), job, {}, std::move(on_end)); })) return;
@@ -113,8 +113,6 @@ Error LoopWorker::complete(const LoopPtr& loop, const Delivery& first, Outcome o
 
 bool LoopWorker::give_back(const HeldPtr& job) {
   Lock lock(mutex());
-  // The first job of its batch takes it back.
-  if (job->is_companion) return true;
   if (!job->is_running()) return false;
   contain([&] {
     Lock own = std::move(lock);

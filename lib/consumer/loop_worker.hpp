@@ -74,8 +74,8 @@ class LoopWorker final : public WorkerDriver {
   /// **Errors** invalid_argument if the loop has ended that job or taken another; the error that stopped the
   /// worker.
   Error complete(const LoopPtr& loop, const Delivery& first, Outcome outcome);
-  /// Releases a job that has not reached the program, together with its batch. False if the caller must do
-  /// so.
+  /// Releases a job that has not reached the program, or the batch that it begins. False if the caller must
+  /// do so.
   bool give_back(const HeldPtr& job);
   /// Ends the loop's last job and its slot, and flushes.
   void end_loop(JobLoop& loop);
@@ -119,6 +119,7 @@ class LoopWorker final : public WorkerDriver {
   void serve(Taker& taker);
   void hand_over(Taker& taker, const HeldPtr& job);
   bool is_working(const Held& job) const;
+  bool is_job_of(const JobLoop& loop, const Delivery& delivery) const noexcept;
   void end_job_of(JobLoop& loop);
   bool is_flushing() const;
   bool begin_flush(bool keeps_lone);
