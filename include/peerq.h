@@ -468,8 +468,9 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
  * visibility_timeout, and may_wait_longer, which lets an idle client add an hour to the wait to save
  * traffic. Set it if the loop just calls again after an empty wait.
  *
- * The consumers of one service and queue form one worker if they agree in visibility_timeout, prefetch and
- * isolate_last_attempts. Unless that is false, a job that may be crashing runs alone in its worker (S71).
+ * The consumers of one service and queue form one worker if they agree in visibility_timeout, prefetch,
+ * batch_size, batch_wait and isolate_last_attempts. Unless that is false, a job that may be crashing runs
+ * alone in its worker (S71).
  *
  * A message that was received ahead returns as if it had not been leased (S110) when:
  * - the loop does not ask for it within 50 ms;
@@ -488,11 +489,14 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
  * attempt. A running loop notices a change of that option within a second. A message also takes two commits
  * if the loop did not come back within 50 ms of its previous ack, if the lease is shorter than 1 s, or if
  * the queue has a rate limit or several spread partitions. In a FIFO queue, only a message of another group
- * can be received ahead. Where groups or weighted priorities take turns, that needs the option worker.
+ * can be received ahead. Where weighted priorities take turns, that needs the option worker. So it does where
+ * groups take turns, while a server or peer is of 0.6.0.
  *
  * The option worker says that the loop does nothing between its jobs. It then has a window, as a C++ Consumer
  * does (S126), whose size the option prefetch fixes. Unlike the single message above, the window is also used
- * in a queue with max_receives. With it, peerq_consumer_next can end at once even if `wait_ms` is 0. */
+ * in a queue with max_receives. With it, peerq_consumer_next can end at once even if `wait_ms` is 0.
+ *
+ * With batch_size (1 to 1,000, by default 100) or batch_wait (by default 0), it takes batches (S128). */
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
 /** Like peerq_receive_quick. It logs a warning before it returns a job that may have killed earlier processes
@@ -503,17 +507,40 @@ int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const
 int peerq_consumer_ack(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                        peerq_error** error);
 /** Like peerq_consumer_ack, but while the window is open, it returns at once and sets `*call` to NULL. The
- * delete then follows within 10 ms. If it fails and the message may return, that is only logged. It leaves
- * a message alone that this process has already settled. */
+ * delete then follows within the hold time (S126). If it fails and the message may return, that is only
+ * logged. It leaves a message alone that this process has already settled. */
 int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                              peerq_error** error);
 /** The part of peerq_consumer_ack_later that never waits. Returns 1 if that was enough. Otherwise it returns
  * 0, and the caller must still ack the message, which also reports any error. */
 int peerq_consumer_try_ack_later(peerq_consumer* consumer, peerq_message* message);
-/** A quick call that sends those deletes, releases what was received ahead, and ends with their answers. */
+/** Ends the consumer's last job without blocking: its delete and the sends of `transaction` commit together or
+ * not at all, and share that commit with other jobs (S127). It empties the transaction, which can then serve
+ * the next job. With NULL, nothing is sent. The message may be freed at once.
+ *
+ * While a queue whose overflow is "block" has no room, the consumer keeps the lease and returns no other job:
+ * with the option worker, peerq_consumer_next then outlasts its `wait`. Sends that can never fit reject the
+ * message, and any other refusal counts as a failure of the job. Both are only logged.
+ *
+ * For a batch, pass its first message. The call then applies to each job that you have not settled. */
+int peerq_consumer_ack_and(peerq_consumer* consumer, peerq_message* message, peerq_transaction* transaction,
+                           peerq_error** error);
+/** Like peerq_consumer_next, for a consumer that takes batches. The results are those of peerq_receive_batch,
+ * and have no items after an empty wait. End each batch with peerq_consumer_ack_and or with the next
+ * function, unless you settle all of its messages yourself. */
+int peerq_consumer_next_batch(peerq_consumer* consumer, peerq_results** results, int wait_ms,
+                              peerq_call** call, peerq_error** error);
+/** Says that the consumer's last batch, whose first message this is, has failed. It does not block. If the
+ * batch has several jobs, those that you have not settled use no attempt, and come next in batches of one. A
+ * batch of one returns as by PEERQ_FAIL. Option: reason. */
+int peerq_consumer_fail_batch(peerq_consumer* consumer, peerq_message* message, const peerq_options* options,
+                              peerq_error** error);
+/** A quick call that commits the deletes and sends that wait, releases what was received ahead, and ends with
+ * their answers. Sends that find no room keep waiting until the worker's last consumer is freed. Their jobs
+ * then return without using an attempt. */
 int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** call, peerq_error** error);
-/** Sends the deletes that wait, and releases what was received ahead. It waits at most 100 ms for that, and
- * not at all if the last peerq_consumer_next had a `wait_ms` of 0. */
+/** Starts what peerq_consumer_flush does. It waits at most 100 ms for that, and not at all if the last call
+ * for a job or a batch had a `wait_ms` of 0. */
 void peerq_consumer_free(peerq_consumer* consumer);
 
 /** Sends a message and waits for its outcome, up to the option `timeout`. A job that failed is an outcome,

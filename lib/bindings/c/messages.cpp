@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <utility>
 
 #include "api/queue/send_many.hpp"
 #include "api/queue/settle.hpp"
@@ -166,12 +167,21 @@ struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
   ConsumerHandle(const QueueHandle& of, const WorkerKey& key, const detail::LoopOptions& options)
       : service(of.service),
         worker(service->worker_of(of.queue, key)),
-        loop(std::make_shared<detail::JobLoop>(options)) {}
+        loop(std::make_shared<detail::JobLoop>(options)),
+        takes_batches(key.options.batches.has_value()) {}
   ~ConsumerHandle() {
     guarded(nullptr, [this] {
       worker->end_loop(*loop);
       if (may_block) worker->await_flush(CallState::Clock::now() + brief_wait);
     });
+  }
+
+  /// Returns the call, which the caller must finish.
+  QuickCall start_next(int wait_ms) {
+    QuickCall quick(service, CallState::Kind::receive, wait_ms, /*may_end_at_once=*/loop->options.is_worker);
+    may_block = wait_ms > 0;
+    start_next(quick.handle().state);
+    return quick;
   }
 
   void start_next(const SharedCall& call) {
@@ -185,15 +195,31 @@ struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
     of.next(asking, call->stop_token(), [call](Result<detail::LoopJob> job) {
       complete_receive(*call, std::move(job), [](detail::LoopJob&& taken) {
         Items items;
-        if (taken.held != nullptr) items.list.emplace_back().lease.emplace(std::move(taken));
+        if (taken.held == nullptr) return items;
+        items.list.reserve(1 + taken.companions.size());
+        items.list.emplace_back().lease.emplace(std::move(taken.held), taken.worker);
+        for (detail::HeldPtr& other : taken.companions)
+          items.list.emplace_back().lease.emplace(std::move(other), taken.worker);
         return items;
       });
     });
   }
 
+  const MessageHandle& use_message(const peerq_message* message) const {
+    const auto& received = use_handle<MessageHandle>(message, "message");
+    if (received.service != service)
+      refuse_argument("message", "belongs to another service than the consumer");
+    return received;
+  }
+
+  void complete(const MessageHandle& first, Outcome outcome) const {
+    Result<void>(worker->complete(loop, first.lease.delivery(), std::move(outcome))).value();
+  }
+
   const SharedService service;
   const SharedWorker worker;
   const detail::LoopPtr loop;
+  const bool takes_batches;
   std::atomic<bool> has_begun{false};
   /// The last `peerq_consumer_next` was allowed to wait, so the loop does not run on an event loop.
   std::atomic<bool> may_block{false};
@@ -211,9 +237,7 @@ void ack_in_loop(peerq_consumer* consumer, peerq_message* message, bool may_wait
                  peerq_call** call) {
   auto& pending = output(call, "call");
   const auto& of = use_handle<ConsumerHandle>(consumer, "consumer");
-  const auto& received = use_handle<MessageHandle>(message, "message");
-  if (received.service != of.service)
-    refuse_argument("message", "belongs to another service than the consumer");
+  const auto& received = of.use_message(message);
   // `QuickCall` refuses a negative wait.
   if (may_wait && wait_ms >= 0 && defer_ack(of, received)) return;
   QuickCall quick(of.service, CallState::Kind::settlement, wait_ms);
@@ -669,6 +693,12 @@ int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_c
     in.flag("isolate_last_attempts", key.options.isolate_last_attempts);
     if (const auto prefetch = in.number("prefetch", 0, limits::receive_messages_max))
       key.options.prefetch = static_cast<std::uint32_t>(*prefetch);
+    std::optional<std::uint32_t> batch_size;
+    if (const auto size = in.number("batch_size", 0, UINT32_MAX))
+      batch_size = static_cast<std::uint32_t>(*size);
+    std::optional<Milliseconds> batch_wait;
+    in.duration("batch_wait", batch_wait);
+    if (batch_size || batch_wait) key.options.batches = detail::batch_limits(batch_size, batch_wait).value();
     in.finish("a consumer");
     if (!loop.is_worker) {
       if (key.options.prefetch) refuse(errc::invalid_argument, "prefetch needs the option worker");
@@ -683,11 +713,22 @@ int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const
   return guarded(error, [&] {
     const ReceiveOutputs outputs(message, body, size, call);
     auto& from = use_handle<ConsumerHandle>(consumer, "consumer");
-    const bool may_end_at_once = from.loop->options.is_worker;
-    QuickCall quick(from.service, CallState::Kind::receive, wait_ms, may_end_at_once);
-    from.may_block = wait_ms > 0;
-    from.start_next(quick.handle().state);
+    if (from.takes_batches) refuse_argument("consumer", "takes batches; use peerq_consumer_next_batch");
+    QuickCall quick = from.start_next(wait_ms);
     outputs.finish(quick);
+  });
+}
+
+int peerq_consumer_next_batch(peerq_consumer* consumer, peerq_results** results, int wait_ms,
+                              peerq_call** call, peerq_error** error) {
+  clear_optional(results);
+  return guarded(error, [&] {
+    auto& pending = output(call, "call");
+    output(results, "results");
+    auto& from = use_handle<ConsumerHandle>(consumer, "consumer");
+    if (!from.takes_batches) refuse_argument("consumer", "takes single jobs; give it the option batch_size");
+    if (auto items = from.start_next(wait_ms).finish(pending))
+      deliver(from.service, std::move(*items), results);
   });
 }
 
@@ -708,6 +749,32 @@ int peerq_consumer_try_ack_later(peerq_consumer* consumer, peerq_message* messag
                             use_handle<MessageHandle>(message, "message"));
   });
   return is_deferred ? 1 : 0;
+}
+
+int peerq_consumer_ack_and(peerq_consumer* consumer, peerq_message* message, peerq_transaction* transaction,
+                           peerq_error** error) {
+  return guarded(error, [&] {
+    const auto& of = use_handle<ConsumerHandle>(consumer, "consumer");
+    const auto& first = of.use_message(message);
+    if (transaction == nullptr) return of.complete(first, done);
+    auto& sends = use_handle<TransactionHandle>(transaction, "transaction");
+    if (sends.service != of.service)
+      refuse_argument("transaction", "belongs to another service than the consumer");
+    of.complete(first, done_and(std::exchange(sends.steps, {})));
+  });
+}
+
+int peerq_consumer_fail_batch(peerq_consumer* consumer, peerq_message* message, const peerq_options* options,
+                              peerq_error** error) {
+  return guarded(error, [&] {
+    const auto& of = use_handle<ConsumerHandle>(consumer, "consumer");
+    const auto& first = of.use_message(message);
+    OptionReader in(options);
+    std::string reason;
+    in.bytes("reason", reason);
+    in.finish("a failed batch");
+    of.complete(first, retry(std::move(reason)));
+  });
 }
 
 int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** call, peerq_error** error) {

@@ -120,9 +120,11 @@ Queue queue_of(const Delivery& delivery) {
 Items::~Items() {
   if (list.empty()) return;
   guarded(nullptr, [this] {
+    const auto is_left = [](const Item& item) { return item.lease.has_value(); };
+    if (std::ranges::all_of(list, is_left) && list.front().lease->give_back_to_worker()) return;
     std::map<QueueId, std::vector<Delivery>> left;
     for (const Item& item : list) {
-      if (!item.lease || item.lease->give_back_to_worker()) continue;
+      if (!item.lease) continue;
       const Delivery& delivery = item.lease->delivery();
       left[detail::Access::state(delivery)->queue->id].push_back(delivery);
     }

@@ -18,19 +18,20 @@ class Lease {
  public:
   /// `keeper` may be null.
   Lease(Delivery delivery, std::shared_ptr<detail::LeaseKeeper> keeper);
-  explicit Lease(detail::LoopJob job)
-      : delivery_(job.held->delivery),
-        keeper_(job.worker->leases()),
-        held_(std::move(job.held)),
+  /// Of the job of a loop. If the worker takes the job back, `stop_keeping` no longer has an effect.
+  Lease(detail::HeldPtr job, SharedWorker worker)
+      : delivery_(job->delivery),
+        keeper_(worker->leases()),
+        held_(std::move(job)),
         takeovers_(held_->takeovers),
-        worker_(std::move(job.worker)) {}
+        worker_(std::move(worker)) {}
   Lease(Lease&&) noexcept = default;
   Lease& operator=(Lease&&) = delete;
   ~Lease() { stop_keeping(); }
 
   const Delivery& delivery() const noexcept { return delivery_; }
   void stop_keeping() const;
-  /// Returns whether its worker will release it, so that a flush waits for that.
+  /// Returns whether its worker will release it and the rest of its batch, so that a flush waits for that.
   bool give_back_to_worker() const { return worker_ != nullptr && worker_->give_back(held_); }
 
  private:

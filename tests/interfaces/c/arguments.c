@@ -84,9 +84,16 @@ static void check_message_calls(void* bad, const char* problem) {
   INVALID(problem, peerq_consumer_ack(bad, message, 1, &call, E));
   INVALID(problem, peerq_consumer_ack_later(bad, message, 1, &call, E));
   INVALID(problem, peerq_consumer_flush(bad, 1, &call, E));
+  peerq_results* jobs = NULL;
+  INVALID(problem, peerq_consumer_next_batch(bad, &jobs, 1, &call, E));
+  INVALID(problem, peerq_consumer_ack_and(bad, message, transaction, E));
+  INVALID(problem, peerq_consumer_fail_batch(bad, message, NULL, E));
   OK(peerq_consumer_new(queue, NULL, &consumer, E));
   INVALID(problem, peerq_consumer_ack(consumer, bad, 1, &call, E));
   INVALID(problem, peerq_consumer_ack_later(consumer, bad, 1, &call, E));
+  INVALID(problem, peerq_consumer_ack_and(consumer, bad, transaction, E));
+  if (bad != NULL) INVALID(problem, peerq_consumer_ack_and(consumer, message, bad, E));
+  INVALID(problem, peerq_consumer_fail_batch(consumer, bad, NULL, E));
   peerq_consumer_free(consumer);
 }
 

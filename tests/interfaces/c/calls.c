@@ -84,8 +84,93 @@ static void check_worker(void) {
   peerq_queue_free(queue);
 }
 
+/* Each job's sends are stored with its delete, and one transaction serves all jobs. */
+static void check_returned_sends(void) {
+  peerq_service *service = NULL, *other = NULL;
+  peerq_queue *first = NULL, *second = NULL;
+  peerq_transaction *sends = NULL, *foreign = NULL;
+  peerq_consumer* consumer = NULL;
+  peerq_message* message = NULL;
+  peerq_call* call = NULL;
+  OK(peerq_open("data", NULL, &service, E));
+  OK(peerq_open("other", NULL, &other, E));
+  OK(peerq_declare_queue(service, "first", WITH("visibility_timeout", "1h"), &first, E));
+  OK(peerq_declare_queue(service, "second", NULL, &second, E));
+  OK(peerq_send_batch(first, two_bodies, two_sizes, NULL, 2, NULL, NULL, E));
+  OK(peerq_transaction_new(service, &sends, E));
+  OK(peerq_transaction_new(other, &foreign, E));
+  OK(peerq_consumer_new(first, NULL, &consumer, E));
+  for (int i = 0; i < 2; ++i) {
+    OK(peerq_consumer_next(consumer, &message, NULL, NULL, wait_limit_ms, &call, E));
+    OK(peerq_transaction_send(sends, second, peerq_message_body(message, NULL), 1, NULL, E));
+    INVALID("another service", peerq_consumer_ack_and(consumer, message, foreign, E));
+    OK(peerq_consumer_ack_and(consumer, message, sends, E));
+    INVALID("not the last", peerq_consumer_ack_and(consumer, message, NULL, E));
+    peerq_message_free(message);
+  }
+  OK(peerq_consumer_flush(consumer, wait_limit_ms, &call, E));
+  CHECK(call == NULL && counter(first, "deleted") == 2 && counter(second, "ready") == 2);
+  message = next_message(second);
+  CHECK(body_is(message, "a"));
+  peerq_message_free(message);
+  peerq_consumer_free(consumer);
+  peerq_transaction_free(foreign);
+  peerq_transaction_free(sends);
+  peerq_queue_free(second);
+  peerq_queue_free(first);
+  peerq_service_free(other);
+  peerq_service_free(service);
+}
+
+/* Checks the size of the next batch and the body of its first message, and takes only that one. */
+static peerq_message* first_of_batch(peerq_consumer* consumer, size_t size, const char* body,
+                                     peerq_results** batch) {
+  peerq_call* call = NULL;
+  OK(peerq_consumer_next_batch(consumer, batch, wait_limit_ms, &call, E));
+  CHECK(call == NULL && peerq_results_count(*batch) == size);
+  peerq_message* const first = peerq_results_take_message(*batch, 0);
+  CHECK(body_is(first, body) && peerq_message_receive_count(first) == 1);
+  return first;
+}
+
+static void check_batches_of_jobs(void) {
+  peerq_queue* const queue = open_queue("rows", WITH("visibility_timeout", "1h", "retry_base", "1h"));
+  for (char body[] = "a"; *body <= 'd'; ++*body) send_text(queue, body);
+  peerq_consumer* consumer = NULL;
+  peerq_results* batch = NULL;
+  peerq_message* first = NULL;
+  peerq_call* call = NULL;
+  INVALID("batch_size", peerq_consumer_new(queue, WITH("batch_size", "1001"), &consumer, E));
+  OK(peerq_consumer_new(queue, NULL, &consumer, E));
+  INVALID("the option batch_size", peerq_consumer_next_batch(consumer, &batch, 1, &call, E));
+  peerq_consumer_free(consumer);
+  OK(peerq_consumer_new(queue, WITH("batch_size", "2"), &consumer, E));
+  INVALID("takes batches", peerq_consumer_next(consumer, &first, NULL, NULL, 1, &call, E));
+
+  first = first_of_batch(consumer, 2, "a", &batch);
+  OK(peerq_results_borrow_messages(batch, 2, NULL, NULL, NULL, E));
+  for (char body[] = "a"; *body <= 'c'; ++*body) {
+    if (*body == 'c') OK(peerq_consumer_ack(consumer, first, wait_limit_ms, &call, E));
+    OK(peerq_consumer_fail_batch(consumer, first, WITH("reason", "bad row"), E));
+    peerq_message_free(first);
+    peerq_results_free(batch);
+    first = first_of_batch(consumer, *body == 'c' ? 2 : 1, body, &batch);
+  }
+  /* "d" was never taken, so it is released instead of being deleted with its batch. */
+  peerq_results_free(batch);
+  OK(peerq_consumer_ack_and(consumer, first, NULL, E));
+  peerq_message_free(first);
+  OK(peerq_consumer_flush(consumer, wait_limit_ms, &call, E));
+  await_counter(queue, "ready", 1);
+  CHECK(counter(queue, "deleted") == 2 && counter(queue, "delayed") == 1);
+  peerq_consumer_free(consumer);
+  peerq_queue_free(queue);
+}
+
 void test_consumer(void) {
   check_worker();
+  check_returned_sends();
+  check_batches_of_jobs();
   peerq_queue* const queue = open_queue("jobs", WITH("visibility_timeout", "1h"));
   for (char body[] = "a"; *body <= 'z'; ++*body) send_text(queue, body);
   peerq_consumer* consumer = NULL;

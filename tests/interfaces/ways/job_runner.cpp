@@ -61,27 +61,41 @@ class EventLoop final : public peerq::HostExecutor {
 };
 
 struct Handler {
-  peerq::Outcome operator()(const peerq::Delivery& job) const {
+  /// A single job counts as a batch of one.
+  peerq::Outcome run(std::span<const peerq::Delivery> batch) const {
+    peerq::Transaction sends;
+    for (const peerq::Delivery& job : batch) {
+      if (!run_steps(job, sends)) return peerq::retry("own words");
+    }
+    return sends.size() == 0 ? peerq::done : peerq::done_and(std::move(sends));
+  }
+
+  /// Returns whether the job has succeeded.
+  bool run_steps(const peerq::Delivery& job, peerq::Transaction& sends) const {
     std::istringstream words{std::string(job.body())};
     std::string name;
     words >> name;
     report("start", name, job);
     std::string ending;
     for (std::string step; ending.empty() && words >> step;) {
-      if (!run_step(job, name, step)) ending = step;
+      if (!run_step(job, name, step, sends)) ending = step;
     }
     report("end", name, job);
     if (ending == "throw") throw std::runtime_error("own words");
-    return ending == "fail" ? peerq::retry("own words") : peerq::done;
+    return ending != "fail";
   }
 
-  static void report(std::string_view event, std::string_view name, const peerq::Delivery& job) {
-    const std::string line = std::format("{} {} {} {}\n", event, ::getpid(), name, job.receive_count());
+  static void print(const std::string& line) {
     if (::write(STDOUT_FILENO, line.data(), line.size()) < 0) std::abort();
   }
 
+  static void report(std::string_view event, std::string_view name, const peerq::Delivery& job) {
+    print(std::format("{} {} {} {}\n", event, ::getpid(), name, job.receive_count()));
+  }
+
   /// Returns whether the job goes on.
-  bool run_step(const peerq::Delivery& job, const std::string& name, const std::string& step) const {
+  bool run_step(const peerq::Delivery& job, const std::string& name, const std::string& step,
+                peerq::Transaction& sends) const {
     const std::string verb = step.substr(0, step.find('='));
     const std::string value = step.substr(step.find('=') + 1);
     if (verb == "sleep") std::this_thread::sleep_for(std::chrono::milliseconds(std::stoi(value)));
@@ -90,6 +104,7 @@ struct Handler {
     if (verb == "crash") (void)std::raise(SIGKILL);
     if (verb == "erase") job.erase().value();
     if (verb == "post") next.send_async(name + std::string(std::stoul(value), ' '), [](const auto&) {});
+    for (int left = verb == "pass" ? std::stoi(value) : 0; left > 0; --left) sends.send(next, name);
     if (verb == "move") {
       peerq::Transaction transaction;
       transaction.erase(job);
@@ -107,7 +122,13 @@ struct Handler {
 [[noreturn]] void work(peerq::QueueService&& service, const peerq::ConsumerOptions& options,
                        const sigset_t& stop_signals) {
   const Handler handler{service};
-  peerq::Consumer consumer(handler.jobs, options, handler);
+  const auto run_job = [&handler](const peerq::Delivery& job) { return handler.run({&job, 1}); };
+  const auto run_batch = [&handler](std::span<const peerq::Delivery> batch) {
+    Handler::print(std::format("batch of {}\n", batch.size()));
+    return handler.run(batch);
+  };
+  peerq::Consumer consumer = options.batch_size ? peerq::consume_batches(handler.jobs, options, run_batch)
+                                                : peerq::Consumer(handler.jobs, options, run_job);
   consumer.status().value();
   int number = 0;
   sigwait(&stop_signals, &number);
@@ -131,6 +152,7 @@ int main(int count, char** arguments) try {
   peerq::ConsumerOptions consuming{.concurrency = static_cast<std::uint32_t>(std::stoul(arguments[1])),
                                    .isolate_last_attempts = !has_flag("--no-isolate-last-attempts")};
   if (has_flag("--prefetch=50")) consuming.prefetch = 50;
+  if (has_flag("--batches")) consuming.batch_size = 10;
   if (has_flag("--event-loop")) {
     opening.executor = std::make_shared<EventLoop>();
     consuming.executor = [loop = opening.executor](peerq::Task task) { loop->post(std::move(task)); };
