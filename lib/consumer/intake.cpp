@@ -1,6 +1,7 @@
 #include "consumer/intake.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 
 #include "peerq/base/assert.hpp"
@@ -87,12 +88,14 @@ void WorkerIntake::end_receive(const PlannedReceive& plan, std::span<const Deliv
 std::size_t WorkerIntake::count_in_order(const PlannedReceive& plan, std::span<const Delivery> arrived,
                                          const HeldSet& held) const {
   if (!fifo_ || arrived.size() <= plan.ahead_from) return arrived.size();
-  std::uint8_t highest = 0;
-  for (const HeldPtr& one : held) highest = std::max(highest, Access::state(one->delivery)->priority);
+  const auto bit_of = [](const Delivery& one) {
+    return 1U << std::min(Access::state(one)->priority, limits::priority_max);
+  };
+  unsigned levels = 0;
+  for (const HeldPtr& one : held) levels |= bit_of(one->delivery);
   for (std::size_t i = 0; i < arrived.size(); ++i) {
-    const std::uint8_t level = Access::state(arrived[i])->priority;
-    if (i >= plan.ahead_from && level < highest) return i;
-    highest = std::max(highest, level);
+    levels |= bit_of(arrived[i]);
+    if (i >= plan.ahead_from && !std::has_single_bit(levels)) return i;
   }
   return arrived.size();
 }

@@ -76,7 +76,7 @@ class WorkerIntake {
   std::optional<AheadTerms> terms_of(const PlannedReceive& plan, std::size_t position,
                                      const Delivery& delivery, bool has_slot, SteadyTime now) const noexcept;
   /// How many of the first messages of this receive may start. A FIFO group cannot deliver while the worker
-  /// holds its job, so a message of a lower level that is received ahead would pass the group's next one
+  /// holds its job, so a message of another level that is received ahead could pass the group's next one
   /// (S26).
   std::size_t count_in_order(const PlannedReceive& plan, std::span<const Delivery> arrived,
                              const HeldSet& held) const;

@@ -1,7 +1,12 @@
 #pragma once
 // The reference model: message state transitions, independent of the command that causes them.
 
+#include <algorithm>
+#include <set>
+#include <string>
 #include <tuple>
+#include <utility>
+#include <vector>
 
 #include "harness/model/model_queue.hpp"
 
@@ -76,18 +81,47 @@ struct ModelShard {
   }
 
   /// S110.
-  static void return_turn(ModelQueue& queue, const ModelMessage& m, std::uint64_t turn) {
+  struct SpentTurn {
+    std::string group_id;
+    int priority = 0;
+    std::uint64_t turn = 0;
+  };
+  /// Of the command that is running: its last round at each level, and the groups that it has reopened there.
+  std::vector<SpentTurn> last_rounds;
+  std::set<std::pair<std::string, int>> reopened;
+
+  void note_spent_turn(ModelQueue& queue, const SpentTurn& spent, bool was_waiting) {
+    if (!was_waiting) {
+      reopened.emplace(spent.group_id, spent.priority);
+      return return_turn(queue, spent);
+    }
+    if (reopened.contains({spent.group_id, spent.priority})) return;
+    const auto at_level = [&](const SpentTurn& other) { return other.priority == spent.priority; };
+    const auto of_group = [&](const SpentTurn& other) {
+      return at_level(other) && other.group_id == spent.group_id;
+    };
+    if (std::ranges::any_of(last_rounds, of_group)) std::erase_if(last_rounds, at_level);
+    last_rounds.push_back(spent);
+  }
+
+  void return_last_rounds(QueueId id) {
+    for (const SpentTurn& spent : std::exchange(last_rounds, {})) return_turn(queues.at(id), spent);
+    reopened.clear();
+  }
+
+  static void return_turn(ModelQueue& queue, const SpentTurn& m) {
     if (m.group_id.empty()) {
       auto& ungrouped = queue.ungrouped[m.priority];
-      if (ungrouped.returned.size() < limits::returned_turns_max) ungrouped.returned.insert(turn);
+      if (ungrouped.returned.size() < limits::returned_turns_max) ungrouped.returned.insert(m.turn);
       ungrouped.unseen = queue.unseen_without_group(m.priority);
       return;
     }
+    if (!queue.groups.contains(m.group_id)) return;
     auto& group = queue.groups.at(m.group_id);
     if (!group.place || !queue.waits_at(m.group_id, m.priority)) return;
     group.kept.try_emplace(m.priority, *group.place);
     auto& returned = group.returned[m.priority];
-    if (returned.size() < limits::returned_turns_max) returned.insert(turn);
+    if (returned.size() < limits::returned_turns_max) returned.insert(m.turn);
   }
 
   void forget_groups(ModelQueue& queue) const {
@@ -223,9 +257,11 @@ struct ModelShard {
     m.unseen = unseen && version >= 9;
     const std::string id = m.unseen ? m.leased_id : "";
     const auto turn = m.unseen ? m.spent : std::nullopt;
+    const bool was_waiting = m.group_id.empty() || (!queue.fifo() && queue.groups.at(m.group_id).place &&
+                                                    queue.waits_at(m.group_id, m.priority));
     end_attempt(m, false, version >= 9 ? std::min<Milliseconds>(delay, limits::delay_max) : Milliseconds());
     if (!queue.messages.contains(at)) return;
-    if (turn) return_turn(queue, m, *turn);
+    if (turn) note_spent_turn(queue, {m.group_id, m.priority, *turn}, was_waiting);
     if (id.empty()) return;
     const bool by_group = queue.options.deduplication_scope == DeduplicationScope::group;
     ModelMessage* loser = queue.first([&](const ModelMessage& other) {

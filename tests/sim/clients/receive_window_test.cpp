@@ -96,7 +96,7 @@ TEST_CASE("S126 handlers that take no time get their jobs in order, with one syn
   CHECK(rig.counts().deleted == jobs);
 }
 
-TEST_CASE("S126 jobs as long as a commit are received ahead, and longer ones are leased one by one") {
+TEST_CASE("S126 jobs of a few commits are received ahead, and longer ones are leased one by one") {
   const auto job_time = GENERATE(1ms, 3ms, 20ms);
   CAPTURE(job_time.count());
   Backlog rig(200);
@@ -106,7 +106,7 @@ TEST_CASE("S126 jobs as long as a commit are received ahead, and longer ones are
     rig.run_for(job_time);
   });
   rig.run_until_started(200);
-  CHECK((leased_max > 1) == (job_time == 1ms));
+  CHECK((leased_max > 1) == (job_time < 10ms));
   CHECK(rig.counts().received == 200);
 }
 
@@ -588,8 +588,8 @@ TEST_CASE("S126 the nack that a handler returns waits like a delete, and a stop 
   std::optional<Consumer> consumer;
   consumer.emplace(rig.jobs, [&](const Delivery& job) {
     rig.started.push_back(number_of(job));
-    if (number_of(job) == 599) return retry_in(1h);
-    if (number_of(job) != 600) return done;
+    if (number_of(job) == 609) return retry_in(1h);
+    if (number_of(job) != 610) return done;
     if (stops) consumer->stop_async(1s, [](const Result<void>&) {});
     rig.run_for(4ms);
     CHECK(rig.counts().delayed == (stops ? 1 : 0));
@@ -597,7 +597,7 @@ TEST_CASE("S126 the nack that a handler returns waits like a delete, and a stop 
     CHECK(rig.counts().delayed == 1);
     return done;
   });
-  rig.run_until_started(601);
+  rig.run_until_started(611);
 }
 
 TEST_CASE("S126 jobs that a full queue holds back close the window") {

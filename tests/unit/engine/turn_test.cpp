@@ -4,6 +4,7 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
 #include <span>
 #include <string>
 #include <string_view>
@@ -83,6 +84,33 @@ TEST_CASE("S29 S110 the jobs that start keep the order of the ring, whatever ret
   CHECK(started == rounds);
 }
 
+TEST_CASE("S29 S110 a group that opens while a window is out does not wait for all its rounds") {
+  Letters shard;
+  shard.put("-a", GENERATE(10UZ, 20UZ));
+  const auto window = shard.fill_window(19);
+  shard.put("b", 10);
+  shard.return_unseen(window);
+  const std::string started = shard.work(12);
+  CAPTURE(started);
+  for (const char letter : {'-', 'a', 'b'}) CHECK(std::abs(std::ranges::count(started, letter) - 4) <= 1);
+}
+
+TEST_CASE("S29 S110 the returns of one worker cost no group a turn while another worker goes on") {
+  Letters shard;
+  shard.put("-abc", 200);
+  Random random(2);
+  std::string started;
+  while (started.size() < 600) {
+    const auto window = shard.fill_window(static_cast<std::uint32_t>(random.between(2, 20)));
+    started += body_of(window.front()) + shard.work(random.below(7));
+    shard.settle_all({&window.front(), 1}, Verb::erase, -1);
+    shard.return_unseen(std::span(window).subspan(1));
+  }
+  started += shard.work(20);
+  for (const char letter : {'-', 'a', 'b', 'c'})
+    CHECK(std::abs(std::ranges::count(started, letter) - std::ssize(started) / 4) <= 1);
+}
+
 TEST_CASE("S110 a turn belongs to the group, so an older message that has failed can use it") {
   Letters shard;
   shard.put("ab", 6);
@@ -116,7 +144,7 @@ TEST_CASE("S110 returned turns end when their group closes or their messages lea
   SECTION("a pause") {
     shard.apply(ChangeGroup{shard.queue, GroupVerb::pause, as_bytes("a")});
     shard.apply(ChangeGroup{shard.queue, GroupVerb::resume, as_bytes("a")});
-    CHECK(shard.work(4) == "---a");
+    CHECK(shard.work(4) == "--a-");
     return;
   }
   SECTION("a purge") { shard.apply(Purge{shard.queue}); }
@@ -133,14 +161,14 @@ TEST_CASE("S110 a group holds a limited number of returned turns") {
   shard.check_every_entry = false;
   shard.put("b");
   shard.work(1);
-  constexpr std::size_t half = limits::returned_turns_max / 2;
-  std::vector<std::vector<Grant>> windows;
-  for (const std::size_t size : {half / 2, half / 2, half / 2, half / 2, 1UZ}) {
+  constexpr auto half = static_cast<std::uint32_t>(limits::returned_turns_max / 2);
+  std::vector<Grant> leased;
+  for (const std::uint32_t size : {half / 2, half / 2, half / 2, half / 2, 1U}) {
     shard.put(letter, size);
-    windows.push_back(shard.fill_window(static_cast<std::uint32_t>(size)));
+    leased.append_range(shard.fill_window(size));
   }
   shard.put("b");
-  for (const auto& window : windows) shard.return_unseen(window);
+  for (const Grant& grant : leased) shard.return_unseen({&grant, 1});
   for (int i = 0; i < 4; ++i) REQUIRE(!letters_of(shard.receive(shard.queue, half / 2)).contains('b'));
   // The lane has kept its regular turn. The group was empty, so it has joined the ring behind the other.
   CHECK(shard.work(2) == (letter == "-" ? "-b" : "ba"));

@@ -56,6 +56,7 @@ class Settler {
       deferred = (deferred && in_session) || (may_defer && is_deferred(*queue, command.verb, item));
       reply.items.push_back(deferred ? ItemReply{.deferred = true} : settle_one(*queue, command.verb, item));
     }
+    if (command.verb == Verb::release) lifecycle_.end_releases(*queue);
   }
 
   ItemReply erase_message(QueueContext& queue, const SettleItem& item, const MessageKey& key,

@@ -20,6 +20,7 @@
 #include "peerq/engine/queue/state/holders.hpp"
 #include "peerq/engine/queue/state/messages.hpp"
 #include "peerq/engine/queue/state/queue_context.hpp"
+#include "peerq/engine/queue/state/returned_turns.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
 namespace peerq::engine {
@@ -125,12 +126,16 @@ class Lifecycle {
     std::optional<MessageDeduplicationRow> id;
     if (row.returned_unseen && row.remembers_id) id = messages_.deduplication_of(key);
     const std::uint64_t turn = row.returned_unseen ? row.spent_turn : 0;
+    const bool rejoins = turn != 0 && returned_turns_.would_rejoin(queue, row);
     messages_.take_out(queue, key, row);
     if (!PEERQ_PLANTED(release_counts) && row.receive_count > 0) --row.receive_count;
     if (!requeue(queue, key, row, delay_ms)) return;
-    if (turn != 0) return_turn(queue, key, row, turn);
+    if (turn != 0) returned_turns_.add(queue, row, turn, rejoins);
     if (id) holders_.restore(queue, key, row, *id);
   }
+
+  /// Call it at the end of a command that releases messages.
+  void end_releases(QueueContext& queue) { returned_turns_.finish(queue); }
 
   /// Whether the group's leases end and are extended together (S44, S87).
   bool shares_leases(QueueContext& queue, std::uint64_t group) {
@@ -155,12 +160,6 @@ class Lifecycle {
   }
 
  private:
-  void return_turn(QueueContext& queue, const MessageKey& key, const MessageRow& row, std::uint64_t turn) {
-    if (row.group != 0) return groups_.return_turn(queue, row.group, {row.priority, turn});
-    auto& turns = queue.lanes[key.sequence.lane()].row.returned_turns;
-    if (turns.size() < limits::returned_turns_max) turns.insert(std::ranges::upper_bound(turns, turn), turn);
-  }
-
   /// Returns false if the message left the queue.
   bool expire_lease(QueueContext& queue, const MessageKey& key, MessageRow& row) {
     queue.count(EventKind::lease_lapsed);
@@ -195,6 +194,7 @@ class Lifecycle {
   Messages<T>& messages_;
   Holders<T>& holders_;
   DeadLetters<T>& dead_letters_;
+  ReturnedTurns<T> returned_turns_{groups_};
 };
 
 }  // namespace detail
