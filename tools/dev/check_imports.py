@@ -20,12 +20,13 @@ LAYERS = {
     "calls": "_options _json _text _turns _call _sends _results _record",
     "results": "_statistics _monitoring _views _lazy",
     "process": "_log _unsettled _fork",
-    "messages": "_message _member _consumer _management",
+    "messages": "_message _member _steps _consumer _management",
     "services": "_queue _topics _transaction _service _temporary __init__ __main__",
 }
 RANKS = {module: rank for rank, modules in enumerate(LAYERS.values()) for module in modules.split()}
 # The file, the function and the subpackage of each permitted import. No module imports `__main__.py`.
 ENTRY_POINTS = {("_queue.py", "work", "_worker"), ("_queue.py", "work_async", "_worker"),
+                ("_queue.py", "work_batches", "_worker"), ("_queue.py", "work_batches_async", "_worker"),
                 ("__main__.py", "", "_worker")}
 IMPORTING_CALLS = ("import_module", "__import__")
 

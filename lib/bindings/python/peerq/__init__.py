@@ -40,7 +40,7 @@ from ._service import (Service, connect, create_cluster_credentials, create_key,
                        renew_cluster_credentials)
 from ._temporary import temporary
 from ._topics import Published, Topic
-from ._transaction import Transaction
+from ._transaction import Sends, Transaction, done_and
 from ._typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -65,9 +65,9 @@ __version__: str = _library.peerq_version().decode()
 
 __all__ = [
     "connect", "create_cluster_credentials", "create_key", "open", "open_peer", "renew_cluster_credentials",
-    "temporary",
+    "done_and", "temporary",
     "Batch", "Body", "Consumer", "Duration", "Message", "Outgoing", "Published", "Queue", "Sent", "Service",
-    "Statistics", "Topic", "Transaction", "Drained",
+    "Sends", "Statistics", "Topic", "Transaction", "Drained",
     "BackupSummary", "DiskMetrics", "Explanation", "Failure", "GroupSummary", "Hold", "LatencyHistogram",
     "LinkMetrics", "Listing", "MemoryMetrics", "MessageSummary", "Metrics", "PastFailure", "QueueMetrics",
     "QueueTotals", "Readiness", "RedriveStatus", "RequestOutcome", "Retried", "ScheduleSummary",

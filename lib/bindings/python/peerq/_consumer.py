@@ -12,7 +12,7 @@ from ._errors import Cancelled, Closed, Error, is_temporary
 from ._fork import PerProcess
 from ._log import forward_unread_lines
 from ._member import Member
-from ._message import UNSTARTED, Message, give_back, receive_quick
+from ._message import UNSTARTED, Batch, Message, give_back, receive_batch_of_jobs, receive_quick
 from ._native import invoke, invoke_quick, library
 from ._options import Duration, duration_text, make_options
 from ._results import LoopHandle
@@ -36,6 +36,7 @@ class Consumer:
                                     "worker": is_worker, **loop_options})
             loop = LoopHandle(library.peerq_consumer_free)
             invoke(library.peerq_consumer_new, queue._handle.get(), options, loop.output())
+            loop.service = queue._service._handle.get()
             return loop
 
         wait = _LONG_POLL if idle_timeout is None else duration_text(idle_timeout, "idle_timeout")
@@ -43,6 +44,7 @@ class Consumer:
         # It comes first, so that pickle raises its error.
         self._native = PerProcess(None, open_loop)
         self._open_loop = open_loop
+        self._takes_batches = "batch_size" in loop_options
         self._service = queue._service
         self._idle_timeout = idle_timeout
         self._shutdown = Shutdown()
@@ -78,7 +80,7 @@ class Consumer:
                     native.is_window_open = False
                     message = receive_quick(0, _next_at_once, native)
                 else:
-                    message = receive_quick(quick_wait_ms(), library.peerq_consumer_next, native)
+                    message = self._receive(native, quick_wait_ms())
                 if isinstance(message, Call):
                     with self._shutdown.limiting(message, at_once=True) as call:
                         message = call.wait()
@@ -106,7 +108,7 @@ class Consumer:
             try:
                 async with turns_of(self._shutdown):
                     native = self._native.get()
-                    message = receive_quick(0, library.peerq_consumer_next, native)
+                    message = self._receive(native, 0)
                     if isinstance(message, Call):
                         with self._shutdown.limiting(message, at_once=True) as call:
                             message = await call.wait_async()
@@ -123,8 +125,13 @@ class Consumer:
                     await asyncio.sleep(_RETRY_PAUSE_SECONDS)
         raise StopAsyncIteration
 
+    def _receive(self, native: LoopHandle, wait_ms: int) -> Message | Call[Message | None] | None:
+        if self._takes_batches:
+            return receive_batch_of_jobs(wait_ms, native)
+        return receive_quick(wait_ms, library.peerq_consumer_next, native)
+
     def _flush(self, wait_ms: int) -> Call[None]:
-        """For a worker that stops: sends its last deletes, and returns what it has prefetched."""
+        """For a worker that stops: commits its last deletes and sends, and returns what it has prefetched."""
         running = invoke_quick(library.peerq_consumer_flush, self._open_loop(), wait_ms)
         if running is None:
             return Call.finished(None)
@@ -135,7 +142,8 @@ class Consumer:
     @contextlib.contextmanager
     def _returning(self, message: Message) -> Iterator[Call[None]]:
         """Returns a message that arrived together with `stop`. The loop must not end before it is back."""
-        call = message._settle("fail", **UNSTARTED)
+        leased = Batch([message, *message._companions]) if message._companions else message
+        call = leased._settle("fail", **UNSTARTED)
         try:
             with self._shutdown.limiting(call):
                 yield call
@@ -160,6 +168,8 @@ class Consumer:
         self._service._consumed.add(weakref.ref(message, self._service._consumed.discard))
         message._origin = self._open_loop
         message._consumer_shutdown = self._shutdown
+        for other in message._companions:
+            other._origin, other._consumer_shutdown = self._open_loop, self._shutdown
         if self._warning is not None:
             self._warning.watch(message, message._unattended, None if self._current is None else self)
             if self._current is not None:

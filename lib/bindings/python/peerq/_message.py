@@ -34,14 +34,14 @@ if TYPE_CHECKING:
     class _Job(typing.Protocol):
         """What a message needs of the worker's job that handles it."""
 
-        block_exception: BaseException | None
-
         @property
         def stop_cause(self) -> int | None: ...
 
         def is_stop_requested(self) -> bool: ...
 
         def overdue_reason(self) -> str | None: ...
+
+        def take_block_exception(self, exception: BaseException) -> bool: ...
 
 ACTIONS = {"ack": 1, "nack": 2, "release": 3, "reject": 4, "extend": 5, "fail": 6, "done": 7}
 
@@ -209,6 +209,8 @@ class Message(Leased):
     _is_handed_over = False
     # The messages of its receive, in order.
     _siblings: Sequence[weakref.ref[Message]] = ()
+    # If it begins a worker's batch: the other messages, until the job takes them.
+    _companions: Sequence[Message] = ()
     _has_parked_group = False
     # The options of "fail" that say why the library has refused the job's last transaction, if that matters.
     _refusal: Mapping[str, object] = {}
@@ -360,11 +362,10 @@ class Message(Leased):
         if exception is None:
             return self._ack_outside_transactions([self])
         end = failure_of(self, exception, self._consumer_shutdown.has_begun)
-        if job := self._job:  # Its worker logs the failure.
-            job.block_exception = exception
+        if job := self._job:
             if isinstance(exception, Exception) and (reason := job.overdue_reason()):
                 end = {"cause": "counted", "reason": reason}
-            end["quiet"] = True
+            end["quiet"] = job.take_block_exception(exception)
         return self._settle_only([self], "fail", end)
 
     def _leave_to_lease(self, error: Error, exception: BaseException | None) -> None:
@@ -728,3 +729,18 @@ def receive_quick(wait_ms: int, function: Callable[..., int],
         if handle:  # Ctrl-C came during the wait.
             give_back(handle)
         raise
+
+
+def _take_batch_of_jobs(results: Handle) -> Message | None:
+    count = library.peerq_results_count(results)
+    if count == 0:
+        return None
+    first, *first._companions = _borrow_all(results, count)
+    return first
+
+
+def receive_batch_of_jobs(wait_ms: int, loop: Handle) -> Message | Call[Message | None] | None:
+    """Like `receive_quick`, for a loop that takes batches. The first message stands for its batch."""
+    results = Handle(library.peerq_results_free)
+    running = invoke_quick(library.peerq_consumer_next_batch, loop, results.output(), wait_ms)
+    return _take_batch_of_jobs(results) if running is None else Call(_take_batch_of_jobs, running)

@@ -43,7 +43,8 @@ PROTOTYPES = {
     "transaction_start": "i:pppp",
     "send_quick": "i:ppzpppipp", "receive_quick": "i:pppppipp", "settle_quick": "i:pipipp",
     "consumer_new": "i:pppp", "consumer_next": "i:ppppipp", "consumer_ack": "i:ppipp", "consumer_free": "v:p",
-    "consumer_try_ack_later": "i:pp", "consumer_flush": "i:pipp",
+    "consumer_try_ack_later": "i:pp", "consumer_flush": "i:pipp", "consumer_ack_and": "i:pppp",
+    "consumer_next_batch": "i:ppipp", "consumer_fail_batch": "i:pppp",
     "call_fd": "i:p", "call_finish": "i:ppp", "call_cancel": "v:p", "call_stop": "v:p", "call_free": "v:p",
     "record_item": "p:psz", "results_record": "p:pz", "transaction_done": "i:pppp",
     "send_many_start": "i:ppppzppp", "receive_from_start": "i:ppzppp", "request_start": "i:ppzppp",
@@ -71,10 +72,11 @@ PROTOTYPES = {
 _DECLARED_PARAMETERS = {"send_quick": 3, "receive_quick": 0, "settle_quick": 0, "consumer_next": 0,
                         "consumer_ack": 0, "consumer_try_ack_later": 0, "message_id": 0, "message_free": 0,
                         "message_packed_fields": 0, "message_packed_attributes": 0,
-                        "message_receive_count": 0}
+                        "message_receive_count": 0, "consumer_ack_and": 0}
 # The functions whose names begin like this are short and never wait, so they keep the GIL. Releasing it would
 # switch to another thread at each call, which costs more than a whole job.
-_NEVER_WAITING = ("message_", "record_", "error_", "options_", "call_fd", "consumer_try_ack_later")
+_NEVER_WAITING = ("message_", "record_", "error_", "options_", "call_fd", "consumer_try_ack_later",
+                  "consumer_ack_and", "transaction_send", "transaction_publish")
 
 
 class _Library(ctypes.CDLL):
@@ -99,7 +101,7 @@ def _load() -> _Library:
     path = os.environ.get("PEERQ_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
     try:
         loaded = _Library(path)
-        getattr(loaded, "peerq_record_item_field")  # An older library lacks it.
+        getattr(loaded, "peerq_consumer_ack_and")  # An older library lacks it.
     except (OSError, AttributeError) as error:
         raise ImportError(f"cannot load peerq's C library: {error}. Install peerq's wheel, "
                           f"or set PEERQ_LIBRARY to the path of {SONAME}") from None

@@ -26,6 +26,8 @@ Body = bytes | bytearray | memoryview | str
 Duration = timedelta | float | str
 """A timedelta, a number of seconds, or text with a unit, such as "30s" or "1h30m"."""
 Path = str | os.PathLike[str]
+# Options as the C library takes them.
+Entries = list[tuple[str, bytes]]
 _PlainOption = Body | Duration | Path | datetime | Sequence[str] | Sequence[int] | Mapping[str, Body] | None
 if TYPE_CHECKING:
     import uuid
@@ -47,7 +49,7 @@ BATCH_MAX = 1_000
 QUEUE_OPTION_FORMS = dict(record_items(create(library.peerq_queue_option_forms, library.peerq_record_free)))
 # The options for which a number means seconds. Calls share some names with queues, such as `delay`.
 DURATIONS = frozenset(("call_timeout", "connect_timeout", "election_timeout", "forming_timeout", "timeout",
-                       "valid_for", "wait",
+                       "valid_for", "wait", "batch_wait",
                        *(name for name, form in QUEUE_OPTION_FORMS.items() if b"TIME" in form)))
 # The options that take a mapping, and the prefix of its keys.
 _MAPPINGS = {"attributes": "attribute.", "tags": "tag."}
@@ -180,10 +182,17 @@ def _entries(name: str, value: object) -> Iterator[tuple[str, bytes]]:
         yield name, _plain_value(value, name)
 
 
+def entries_of(options: Mapping[str, object]) -> Entries:
+    """Options whose value is None are left out."""
+    return [entry for name, value in options.items() if value is not None for entry in _entries(name, value)]
+
+
 def make_options(options: Mapping[str, object]) -> Handle | None:
-    """Options whose value is None are left out. The call that takes the result checks names and values."""
-    entries = [entry for name, value in options.items() if value is not None
-               for entry in _entries(name, value)]
+    """The call that takes the result checks names and values."""
+    return options_from(entries_of(options))
+
+
+def options_from(entries: Entries) -> Handle | None:
     if not entries:
         return None
     handle = create(library.peerq_options_new, library.peerq_options_free)

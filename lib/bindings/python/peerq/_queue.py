@@ -325,6 +325,8 @@ class Queue(QueueManagement):
         count inside a returned list, tuple, set or dict. A thread cannot be ended, so a long job should check
         `Message.stop_requested`.
 
+        To pass work on, return `peerq.done_and().send(queue, body)`. Those sends commit with the delete.
+
         While jobs are quick, the worker receives messages ahead and deletes them in batches. `prefetch`, 0 to
         1,000, fixes the number of those messages instead; with 0, each delete is durable before its thread's
         next job.
@@ -371,6 +373,41 @@ class Queue(QueueManagement):
 
         settings = Settings(concurrency, timeout, grace, idle_timeout, prefetch, isolate_last_attempts)
         await TaskWorker(self, handler, settings, stop).run()
+
+    def work_batches(self, handler: Callable[[list[Message]], object], *, batch_size: int = 100,
+                     batch_wait: Duration = 0, concurrency: int = 1, timeout: Duration | None = None,
+                     grace: Duration = DEFAULT_GRACE_SECONDS, idle_timeout: Duration | None = None,
+                     stop: threading.Event | None = None, prefetch: int | None = None,
+                     isolate_last_attempts: bool = True) -> None:
+        """Like `work`, but calls `handler` with a list of 1 to `batch_size` messages, at most 1,000.
+
+        A free handler that has fewer waits at most `batch_wait` for more. A batch from a FIFO queue has one
+        job of each group. `timeout` limits the time of a whole batch.
+
+        The handler must say how the batch ended. It returns True or `peerq.done_and()` after success. After a
+        failure, it raises, or returns False or an exception. That applies to the messages that it has not
+        settled itself. Any other result, such as None, returns the messages without using an attempt, and
+        ends the worker with a TypeError.
+
+        If a batch of several jobs fails, they use no attempt, and run again in batches of one. So does every
+        redelivery, and there a failure counts.
+        """
+        from ._worker.worker import LocalWorker, Settings
+
+        settings = Settings(concurrency, timeout, grace, idle_timeout, prefetch, isolate_last_attempts)
+        LocalWorker(self, handler, settings.with_batches(batch_size, batch_wait), stop).run()
+
+    async def work_batches_async(self, handler: Callable[[list[Message]], object], *, batch_size: int = 100,
+                                 batch_wait: Duration = 0, concurrency: int = 1,
+                                 timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,
+                                 idle_timeout: Duration | None = None, stop: asyncio.Event | None = None,
+                                 prefetch: int | None = None, isolate_last_attempts: bool = True) -> None:
+        """Like `work_batches`, with a task for each batch, as in `work_async`."""
+        from ._worker.task_worker import TaskWorker
+        from ._worker.worker import Settings
+
+        settings = Settings(concurrency, timeout, grace, idle_timeout, prefetch, isolate_last_attempts)
+        await TaskWorker(self, handler, settings.with_batches(batch_size, batch_wait), stop).run()
 
     def settle(self, receipt: str,
                action: typing.Literal["ack", "nack", "release", "reject", "extend", "fail", "done"],

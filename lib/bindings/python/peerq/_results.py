@@ -62,6 +62,9 @@ class LoopHandle(Handle):
 
     # Its last ack was left to the window, so its next message has probably arrived.
     is_window_open = False
+    service: Handle
+    # An empty native transaction for the sends of its next job.
+    transaction: Handle | None = None
 
 
 class ReceivedMessages(NotCopyable):

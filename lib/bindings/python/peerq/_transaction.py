@@ -1,4 +1,4 @@
-"""Transactions."""
+"""Transactions, and the sends that a handler returns."""
 
 from __future__ import annotations
 
@@ -10,9 +10,16 @@ from ._errors import Error, InvalidArgument
 from ._json import encode_json
 from ._message import Message, entered_message, handled_message
 from ._native import Handle, invoke, library
-from ._options import Body, Duration, Option, make_options, to_bytes
+from ._options import Body, Duration, Option, entries_of, make_options, to_bytes
 from ._queue import Queue, Sent, read_all_sent
+from ._steps import PlannedSteps, TransactionState
 from ._topics import Topic
+from ._typing import Self
+
+
+def _check_type(method: str, value: object, kind: type) -> None:
+    if not isinstance(value, kind):
+        raise TypeError(f"{method} takes a {kind.__name__}, not {type(value).__name__}")
 
 
 def _give_back(messages: list[Message], exception: BaseException) -> None:
@@ -38,7 +45,7 @@ def _note_refusal(handle: Handle, acked: list[Message], jobs: list[Message], err
                 message._refusal = {"cause": "too_large", "reason": f"{error.code}: {error}"}
 
 
-class Transaction:
+class Transaction(TransactionState):
     """Acks, sends and publishes that are applied together or not at all. Use it from one thread at a time.
 
     A `with` or `async with` block commits it at its end. After an exception, nothing is applied.
@@ -52,7 +59,6 @@ class Transaction:
         self._queue_names: frozenset[str] = frozenset()
         self._acked: list[Message] = []
         self._is_empty = True
-        self._is_over = False
 
     def _check_open(self) -> None:
         if self._is_over:
@@ -60,8 +66,7 @@ class Transaction:
 
     def _check(self, method: str, value: object, kind: type) -> None:
         self._check_open()
-        if not isinstance(value, kind):
-            raise TypeError(f"{method} takes a {kind.__name__}, not {type(value).__name__}")
+        _check_type(method, value, kind)
 
     def ack(self, message: Message) -> None:
         """Adds the deletion of a message. Its lease must still be live at the commit.
@@ -198,3 +203,42 @@ class Transaction:
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
         await self._leave_async(exception)
+
+
+class Sends(PlannedSteps):
+    """What `done_and` returns. Each method adds a message, and returns this object."""
+
+    def send(self, queue: Queue, body: Body, **options: Option) -> Self:
+        """`options` are those of `Queue.send`, except `timeout`."""
+        _check_type("send", queue, Queue)
+        self._steps.append((queue, to_bytes(body, "the body"), entries_of(options) if options else []))
+        return self
+
+    def send_json(self, queue: Queue, value: object, **options: Option) -> Self:
+        """The value is encoded as by `Queue.send_json`."""
+        return self.send(queue, encode_json(value), **options)
+
+    def publish(self, topic: Topic, body: Body, **options: Option) -> Self:
+        """`options` are those of `Topic.publish`, except `timeout`."""
+        _check_type("publish", topic, Topic)
+        self._steps.append((topic, to_bytes(body, "the body"), entries_of(options)))
+        return self
+
+    def publish_json(self, topic: Topic, value: object, **options: Option) -> Self:
+        """The value is encoded as by `Queue.send_json`."""
+        return self.publish(topic, encode_json(value), **options)
+
+
+def done_and() -> Sends:
+    """Begins the result of a worker's handler that has succeeded, and passes work on.
+
+        return peerq.done_and().send(thumbnails, message.body).publish_json(events, {"id": message.id})
+
+    Nothing is sent unless the handler returns it. The worker then commits the sends and the delete of the
+    job together or not at all, and quick jobs share that commit. The queues and topics must come from the
+    worker's service.
+
+    While a queue whose overflow is "block" has no room, the worker keeps the job's lease and starts no other
+    job. Sends that can never fit park or dead-letter the job, and any other refusal is a failed attempt.
+    """
+    return Sends()

@@ -6,7 +6,7 @@ Each slot has a private connection to the supervisor, on which bodies travel as 
     supervisor:  an Assignment
     child:       ("started",)
     child:       any number of ("call", name, arguments, keywords), each answered with a Reply
-    child:       ("ended", FailOptions or None, whether the message needs no further settlement)
+    child:       ("ended", FailOptions or None, whether the message needs no further settlement, ForwardedSteps)
 
 On the control socket, the supervisor sends STOP_REQUEST, and the child sends a byte to ask for its shutdown.
 """
@@ -18,6 +18,7 @@ import ctypes
 import faulthandler
 import functools
 import importlib
+import itertools
 import logging
 import os
 import re
@@ -26,6 +27,7 @@ import socket
 import struct
 import threading
 import traceback
+import weakref
 from datetime import timedelta
 from multiprocessing.connection import Connection
 from typing import Any, NamedTuple, cast
@@ -34,11 +36,14 @@ import peerq
 
 from .. import _service
 from .._call import Call, Shutdown, has_gevent_threads, quick_wait_ms, wait_until_readable
-from .._errors import Forked, LeaseExpired
+from .._errors import Error, Forked, InvalidArgument, InvalidReceipt, LeaseExpired
+from .._member import Member, ServiceState
 from .._message import Message, _describe
 from .._native import Handle, decode, library
+from .._options import Entries
+from .._steps import Step
 from .._warnings import printable
-from .job import Handler, Job, JobRunner, StopCause, check_handler, counted_failure
+from .job import FailOptions, Handler, Job, JobRunner, StopCause, check_handler, counted_failure
 from .stop_signals import stop_signals
 
 # The number of a job, and a StopCause.
@@ -57,6 +62,18 @@ class Assignment(NamedTuple):
     body: bytes
     fields: dict[str, bytes]
     packed_attributes: bytes
+
+
+class Target(NamedTuple):
+    """A queue or topic of the child. One that it opens again gets a new number, since it may be a new one."""
+
+    kind: str
+    name: str
+    number: int
+
+
+# The sends that a handler has returned.
+ForwardedSteps = list[tuple[Target, bytes, Entries]]
 
 
 class Reply(NamedTuple):
@@ -181,8 +198,54 @@ for _name in [each.removesuffix("_async") for each in dir(Message) if re.fullmat
             functools.partialmethod(ForwardedMessage._forward_async, _name))
 
 
+class _Targets:
+    """Names the queues and topics of returned sends for the supervisor, which opens them on its service."""
+
+    def __init__(self) -> None:
+        self._known: weakref.WeakKeyDictionary[Member, Target] = weakref.WeakKeyDictionary()
+        self._same_services: weakref.WeakSet[ServiceState] = weakref.WeakSet()
+        self._numbers = itertools.count()
+
+    def name_of(self, member: Member, message: Message) -> Target:
+        if (target := self._known.get(member)) is None:
+            target = Target(member._kind, member.name, next(self._numbers))
+            if message._settled:  # Nothing will be sent, and the receipt can no longer be checked.
+                return target
+            if member._service not in self._same_services:
+                self._check_service(member, message)
+            self._known[member] = target
+        return target
+
+    def _check_service(self, member: Member, message: Message) -> None:
+        """Only the supervisor's service honours the receipt, and only for the supervisor's user."""
+        longer = 2 * message.lease_left + timedelta(seconds=1)
+        try:
+            queue = cast(peerq.Service, member._service).open_queue(message.queue_name)
+            queue.settle(message.receipt, "extend", visibility_timeout=longer)
+        except (peerq.QueueNotFound, InvalidReceipt, peerq.PermissionDenied) as error:
+            raise InvalidArgument(f"the {member._kind} {member.name} must come from the directory that the "
+                                  "worker serves, or from its server and user") from error
+        self._same_services.add(member._service)
+
+
+class _ChildJob(Job):
+    def __init__(self, message: Message, assignment: Assignment, targets: _Targets) -> None:
+        super().__init__(message, assignment.number, assignment.timeout)
+        self._targets = targets
+        self.steps: ForwardedSteps = []
+
+    def prepare_sends(self, steps: list[Step], is_stopping: bool) -> FailOptions | None:
+        try:
+            self.steps = [(self._targets.name_of(member, self.message), body, entries)
+                          for member, body, entries in steps]
+        except Error as error:
+            return self.fail_with(error, is_stopping)
+        return None
+
+
 class _Slots:
     def __init__(self, handler: Handler) -> None:
+        self._targets = _Targets()
         self._runner = JobRunner(handler)
         self._jobs: dict[int, Job] = {}  # by number
         self._shutdown = Shutdown()
@@ -196,7 +259,7 @@ class _Slots:
     def _process(self, assignment: Assignment, connection: Connection) -> None:
         message = ForwardedMessage(assignment, connection)
         message._consumer_shutdown = self._shutdown
-        job = Job(message, assignment.number, assignment.timeout)
+        job = _ChildJob(message, assignment, self._targets)
         self._jobs[job.number] = job
         connection.send(("started",))
         self._runner.run(job)
@@ -209,7 +272,7 @@ class _Slots:
         job.free_variables()
         message._detach()
         is_left_to_transaction = failure is None and message._transaction() is not None
-        connection.send(("ended", failure, message._settled or is_left_to_transaction))
+        connection.send(("ended", failure, message._settled or is_left_to_transaction, job.steps))
 
     def obey(self, control: socket.socket) -> None:
         with contextlib.suppress(ConnectionError):

@@ -14,19 +14,23 @@ import threading
 import time
 import traceback
 import weakref
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from types import CoroutineType, FrameType
 from typing import TYPE_CHECKING, Any
 
-from .._errors import chain_of
-from .._message import Message, failure_of, handled_message, handler_failure
+from .._errors import Error, chain_of
+from .._message import Batch, Message, failure_of, handled_message, handler_failure
+from .._native import Handle, create, invoke, library
+from .._results import LoopHandle
+from .._steps import PlannedSteps, Step, add_steps
 from .._warnings import get_logger, print_to_default_log, printable
 from .returned import Returned
 
 if TYPE_CHECKING:
     import asyncio
 
-Handler = Callable[[Message], object]
+# It takes a Message, or a list of them.
+Handler = Callable[[Any], object]
 # The options of PEERQ_FAIL, from which the library decides what happens to the message.
 FailOptions = dict[str, object]
 # The message returns at once, and the attempt does not count.
@@ -58,6 +62,10 @@ def logger() -> logging.Logger:
     return get_logger("peerq.worker")
 
 
+def log_job(message: Message, level: int, text: str) -> None:
+    logger().log(level, "queue %s: job %s %s", message.queue_name, message.id, printable(text))
+
+
 def _print_if_unhandled(record: logging.LogRecord) -> bool:
     """Takes the place of `logging.lastResort`, which would make the jobs wait for a full standard error."""
     if record.levelno < logging.WARNING or logger().hasHandlers():
@@ -77,17 +85,18 @@ def _awaiting_frames(coroutine: Any) -> Iterator[tuple[FrameType, int]]:
         coroutine = coroutine.cr_await
 
 
-def check_handler(handler: Handler) -> None:
+def check_handler(handler: Handler, takes_batches: bool = False) -> None:
     """Refuses a handler that would fail every job."""
+    argument = "list of messages" if takes_batches else "Message"
     if not callable(handler):
-        raise TypeError(f"handler must be a function that takes a Message, not {type(handler).__name__}")
+        raise TypeError(f"handler must be a function that takes a {argument}, not {type(handler).__name__}")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("handler must not contain `yield`, because calling it would not run it")
     try:
         with contextlib.suppress(ValueError):  # Some built-in functions have no signature.
             inspect.signature(handler, follow_wrapped=False).bind(None)
     except TypeError as error:
-        raise TypeError(f"handler must take one argument, the Message: {error}") from None
+        raise TypeError(f"handler must take one argument, the {argument}: {error}") from None
 
 
 class StopCause(enum.IntEnum):
@@ -103,6 +112,10 @@ class Job:
     exception: BaseException | None = None
     # What failed the message in a `with` block. The handler may have caught it afterwards.
     block_exception: BaseException | None = None
+    # A mistake of the handler that no retry would mend. It ends the worker.
+    fatal_error: Exception | None = None
+    # The native transaction with the sends that the handler has returned.
+    _sends: Handle | None = None
     # A cancellation sets only `is_cancelled`, because the timeout and the grace period still apply after it.
     stop_cause: StopCause | None = None
     asked_at = math.inf
@@ -120,20 +133,27 @@ class Job:
 
     def __init__(self, message: Message, number: int, timeout: float) -> None:
         self.message = message
+        self.messages: Sequence[Message] = (message,)
         self.number = number
         self.deadline = time.monotonic() + timeout
         self._timeout = timeout
 
+    def name(self) -> str:
+        return f"job {self.message.id}"
+
+    def leased(self) -> Message | Batch:
+        return self.message
+
     def log(self, level: int, text: str, exception: BaseException | None = None) -> None:
-        logger().log(level, "queue %s: job %s %s", self.message.queue_name, self.message.id, printable(text),
+        logger().log(level, "queue %s: %s %s", self.message.queue_name, self.name(), printable(text),
                      exc_info=exception)
 
     def log_stack(self, text: str) -> None:
         """Logs where the handler is, if it is running in this process."""
         if frames := self._frames():
             stack = _indent_and_escape(traceback.StackSummary.extract(iter(frames)).format())
-            logger().warning("queue %s: job %s %s, and is at (most recent call last):\n%s",
-                             self.message.queue_name, self.message.id, text, stack)
+            logger().warning("queue %s: %s %s, and is at (most recent call last):\n%s",
+                             self.message.queue_name, self.name(), text, stack)
 
     def _frames(self) -> list[tuple[FrameType, int]]:
         if self._awaitable is not None and not getattr(self._awaitable, "cr_running", False):
@@ -164,26 +184,38 @@ class Job:
             self._task.cancel()
             self._task = None
 
+    def has_cancelled_message(self) -> bool:
+        return any(message._was_cancelled() for message in self.messages)
+
     def _check_cancelled(self) -> bool:
-        if not self.is_cancelled and self.message._was_cancelled():
+        if not self.is_cancelled and self.has_cancelled_message():
             self.is_cancelled = True
         return self.is_cancelled
 
     def is_stop_requested(self) -> bool:
         """For the handler, which knows of the request from then on."""
-        if self.stop_cause or self._check_cancelled() or self.message._has_lost_lease():
+        if self.stop_cause or self._check_cancelled() or any(each._has_lost_lease() for each in self.messages):
             self._has_seen_request = True
         return self._has_seen_request
 
+    def take_block_exception(self, exception: BaseException) -> bool:
+        """A `with` block fails a message. Returns whether that fails the job, whose worker then logs it."""
+        self.block_exception = exception
+        return True
+
+    def _argument(self) -> object:
+        return self.message
+
     def call(self, handler: Handler) -> Awaitable[object] | None:
         """Calls the handler. If this returns an awaitable, the job continues with `finish`."""
-        self.message._job = self
+        for message in self.messages:
+            message._job = self
         self._thread_id = threading.get_ident()
         if current_greenlet := getattr(sys.modules.get("greenlet"), "getcurrent", None):
             self._greenlet = current_greenlet()
         outer = handled_message.set(weakref.ref(self.message))
         try:
-            result = handler(self.message)
+            result = handler(self._argument())
             if result is None or isinstance(result, CoroutineType):
                 return result
             return self._rest_after(result, may_block=True)
@@ -197,7 +229,7 @@ class Job:
 
     def _rest_after(self, result: object, may_block: bool = False) -> Awaitable[object] | None:
         """Judges the result of the handler, or of something that it returned. Returns what is left."""
-        if result is None:
+        if result is None and self._returned is None:
             return None
         if self._returned is None:
             self._returned = Returned()
@@ -246,7 +278,8 @@ class Job:
 
     def conclude(self, is_stopping: bool) -> FailOptions | None:
         """Call it when the handler has ended. Returns None unless the message has to return."""
-        self.message._job = None
+        for message in self.messages:
+            message._job = None
         if self.exception is None and isinstance(self.block_exception, Exception):
             self.exception = self.block_exception
         if reason := self.overdue_reason():
@@ -257,11 +290,62 @@ class Job:
             failure = failure_of(self.message, self.exception, is_stopping)
         elif self._has_seen_request:
             failure = counted_failure("the job lost its lease")
-        elif self._returned is not None and self._returned.is_false:
+        elif self._returned is not None and self._returned.result is False:
             failure = handler_failure(self.message, "the handler returned False", is_stopping)
         else:
-            return None
+            return self._accept_result(is_stopping)
         return self.report(failure)
+
+    def _accept_result(self, is_stopping: bool) -> FailOptions | None:
+        """For a handler that has not failed."""
+        if self._returned is None or not isinstance(self._returned.result, PlannedSteps):
+            return None
+        return self._accept_steps(self._returned.result._steps, is_stopping)
+
+    def _accept_steps(self, steps: list[Step], is_stopping: bool) -> FailOptions | None:
+        if any(not each._settled and each._transaction() is not None for each in self.messages):
+            # The library would delete the message first, and that transaction would lose its sends.
+            return self.fail_with(TypeError("the handler has acked a message in a transaction that is still "
+                                            "open; commit it before the handler returns"), is_stopping)
+        return self.prepare_sends(steps, is_stopping) if steps else None
+
+    def prepare_sends(self, steps: list[Step], is_stopping: bool) -> FailOptions | None:
+        """Passes them to the library, which checks their options. Returns what `conclude` would."""
+        loop = self.message._loop()
+        assert loop is not None
+        transaction, loop.transaction = loop.transaction, None
+        try:
+            transaction = transaction or create(library.peerq_transaction_new, library.peerq_transaction_free,
+                                                loop.service)
+            add_steps(transaction, steps)
+        except Error as error:
+            self.message._refusal = {}
+            if library.peerq_transaction_too_large(transaction):
+                self.message._refusal = {"cause": "too_large", "reason": f"{error.code}: {error}"}
+            return self.fail_with(error, is_stopping)
+        self._sends = transaction
+        return None
+
+    def fail_with(self, exception: Exception, is_stopping: bool) -> FailOptions | None:
+        """For a result that the worker cannot carry out."""
+        self.exception = exception
+        return self.report(failure_of(self.message, exception, is_stopping))
+
+    def is_for_library(self, failure: FailOptions | None) -> bool:
+        """Whether the job needs `leave_to_library` instead of an ack or a failure of its messages."""
+        return self._sends is not None
+
+    def leave_to_library(self, failure: FailOptions | None) -> None:
+        """It never blocks. The library settles the job in the background, and logs what goes wrong."""
+        loop = self.message._loop()
+        assert loop is not None
+        for message in self.messages:
+            message._settled = True
+        self._hand_over(loop, failure)
+
+    def _hand_over(self, loop: LoopHandle, failure: FailOptions | None) -> None:
+        invoke(library.peerq_consumer_ack_and, loop, self.message._handle, self._sends)
+        loop.transaction = self._sends or loop.transaction
 
     def report(self, failure: FailOptions) -> FailOptions | None:
         """Logs why the job has not succeeded. Returns `failure`, or None if the job was cancelled."""
@@ -269,6 +353,9 @@ class Job:
             self.message._settled = True
             self.log(logging.INFO, "was cancelled")
             return None
+        return self._log_failure(failure)
+
+    def _log_failure(self, failure: FailOptions) -> FailOptions:
         if failure.get("cause") == INTERRUPTED["cause"]:
             self.log(logging.WARNING, "was interrupted, which does not count as an attempt")
         elif is_held_back(failure):  # The library warns if it lasts.

@@ -11,6 +11,8 @@ from concurrent.futures import Future
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any
 
+from .._steps import PlannedSteps, TransactionState
+
 _PLAIN = frozenset((type(None), bool, int, float, str, bytes))
 # Looking into any other iterable could run a query or read a file.
 _COLLECTIONS: tuple[type[Iterable[object]], ...] = (
@@ -82,8 +84,8 @@ class Returned:
 
     # The first that was found.
     exception: BaseException | None = None
-    # Inside a collection, False is only a value.
-    is_false = False
+    # The last one that was judged. Inside a collection, False is only a value.
+    result: object = None
 
     def __init__(self) -> None:
         # A result can contain itself. The references keep the ids from being used again.
@@ -94,8 +96,8 @@ class Returned:
 
         With `may_block`, it waits here for pools and greenlets, because a greenlet belongs to its thread.
         """
-        if type(result) in _PLAIN:
-            self.is_false = result is False
+        self.result = result
+        if type(result) in _PLAIN or isinstance(result, PlannedSteps):
             return None
         if inspect.isawaitable(result):
             return result
@@ -126,6 +128,12 @@ class Returned:
                 parts += [*dict.keys(part), *dict.values(part)]
             elif isinstance(part, _COLLECTIONS):
                 parts += part
+            elif isinstance(part, PlannedSteps):
+                self._fail(TypeError("the handler returned peerq.done_and() inside a collection, so nothing "
+                                     "was sent; add all sends to one, and return it by itself"))
+            elif isinstance(part, TransactionState) and not part._is_over:
+                self._fail(TypeError("the handler returned a transaction that nothing commits; return "
+                                     "peerq.done_and().send(...) instead, or commit it in the handler"))
             elif _is_lazy(part):
                 self._fail(TypeError(f"the handler returned a lazy iterator ({type(part).__name__}), which "
                                      "nothing reads; loop over it in the handler"))

@@ -7,6 +7,7 @@ one with the right count. child.py describes what the two send to each other.
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import logging
 import os
@@ -22,11 +23,12 @@ from queue import Empty, SimpleQueue
 
 from .._call import signal_check_seconds
 from .._errors import Error, QueueNotFound, is_temporary
+from .._member import Member
 from .._message import UNSTARTED, Message
 from .._native import library, record_items
 from .._queue import Queue
 from .._service import Service
-from .child import DUMP_SIGNAL, SHUTDOWN_NOTICE, STOP_REQUEST, Assignment, Reply
+from .child import DUMP_SIGNAL, SHUTDOWN_NOTICE, STOP_REQUEST, Assignment, ForwardedSteps, Reply, Target
 from .job import INTERRUPTED, FailOptions, Job, StopCause, counted_failure, logger
 from .stop_signals import stop_signals
 from .worker import Settings, ThreadWorker
@@ -38,6 +40,7 @@ _EXIT_SECONDS = 5
 _DUMP_SECONDS = 2
 _QUEUE_POLL_SECONDS = 1
 _SUSPECTS_MAX = 10_000
+_OPEN_TARGETS_MAX = 1_000
 
 
 class StartError(Exception):
@@ -146,8 +149,14 @@ class Suspects:
 class ChildWorker(ThreadWorker):
     """Passes its jobs to one child, and stops when that child ends."""
 
-    def __init__(self, queue: Queue, settings: Settings, child: Child, suspects: Suspects) -> None:
+    def __init__(self, service: Service, queue: Queue, settings: Settings, child: Child,
+                 suspects: Suspects) -> None:
+        @functools.lru_cache(_OPEN_TARGETS_MAX)
+        def open_target(target: Target) -> Member:
+            return (service.open_queue if target.kind == "queue" else service.open_topic)(target.name)
+
         super().__init__(queue, settings)
+        self._open_target = open_target
         self._child = child
         self._suspects = suspects
         self._running_suspect = threading.Lock()
@@ -228,7 +237,14 @@ class ChildWorker(ThreadWorker):
         self.has_finished_job = True
         message._settled |= request[2]
         failure: FailOptions | None = request[1]
-        return failure
+        return self._prepare_sends(job, request[3]) if request[3] else failure
+
+    def _prepare_sends(self, job: Job, forwarded: ForwardedSteps) -> FailOptions | None:
+        try:
+            steps = [(self._open_target(target), body, entries) for target, body, entries in forwarded]
+        except Error as error:
+            return job.fail_with(error, self._is_stopping())
+        return job.prepare_sends(steps, self._is_stopping())
 
     def _answer(self, message: Message, name: str, arguments: list[object],
                 keywords: dict[str, object]) -> Reply:
@@ -341,7 +357,7 @@ class Supervisor:
             self._await_queue()  # The handler's module may have declared it.
             if self._queue is None:
                 return False, "the supervisor is stopping"
-            worker = ChildWorker(self._queue, self._settings, child, self._suspects)
+            worker = ChildWorker(self._service, self._queue, self._settings, child, self._suspects)
             self._children[child] = worker
             if not self._stopping.is_set():
                 logger().info("process %d is working on queue %s", child.pid, self._queue_name)

@@ -45,7 +45,7 @@ class _HandlerThread:
 class TaskWorker(Worker):
     def __init__(self, queue: QueueManagement, handler: Handler, settings: Settings,
                  stop: asyncio.Event | None) -> None:
-        check_handler(handler)
+        check_handler(handler, bool(settings.batches))
         if stop is not None and not isinstance(stop, asyncio.Event):
             raise TypeError(f"stop must be an asyncio.Event, not {stop!r}")
         super().__init__(queue, settings)
@@ -161,7 +161,8 @@ class TaskWorker(Worker):
             if called.done():
                 return called.result()
             awaited.cancel()  # Otherwise the result would be passed to a closed event loop.
-            thread.submit(lambda: self._settle_abandoned(job, is_complete=called.result() is None))
+            loop = job.message._loop()
+            thread.submit(lambda: self._settle_abandoned(job, loop, is_complete=called.result() is None))
             raise asyncio.CancelledError
         finally:
             if self._run_ended.done():
@@ -169,8 +170,8 @@ class TaskWorker(Worker):
             else:
                 self._idle_threads.append(thread)
 
-    def _settle_abandoned(self, job: Job, is_complete: bool) -> None:
-        """Runs on the thread of a handler that has outlasted the event loop."""
+    def _settle_abandoned(self, job: Job, loop: object, is_complete: bool) -> None:
+        """Runs on the thread of a handler that has outlasted the event loop. `loop` is the job's consumer."""
         failure = job.conclude(is_stopping=True)
         job.free_variables()
         if failure is None and not is_complete:
@@ -188,13 +189,15 @@ class TaskWorker(Worker):
         failure = job.conclude(self._is_stopping())
         self._end_job(slot)
         try:
-            if failure is None:
+            if job.is_for_library(failure):
+                job.leave_to_library(failure)
+            elif failure is None:
                 await message._end_block_async(None, may_ack_later=True)
             else:
                 async with turns_of(Message._leave):
-                    with self._failing(message, failure) as call:
+                    with self._failing(job.leased(), failure) as call:
                         await call.wait_async()
         except Error as error:
             self._log_unsettled(job, error)
-        if self._may_be_given_up(job, failure):
-            await asyncio.to_thread(log_if_given_up, self._queue, job)
+        if returned := self._may_be_given_up(job, failure):
+            await asyncio.to_thread(log_if_given_up, self._queue, returned)

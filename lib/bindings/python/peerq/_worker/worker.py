@@ -23,9 +23,10 @@ from .._call import Call, quick_wait_ms, signal_check_seconds
 from .._consumer import Consumer
 from .._errors import Closed, Error, InvalidArgument, MessageNotFound
 from .._management import QueueManagement
-from .._message import Message
-from .._options import Duration, check_count, duration_seconds
-from .job import FailOptions, Handler, Job, JobRunner, StopCause, check_handler, is_held_back, logger
+from .._message import Batch, Message
+from .._options import Duration, check_count, duration_seconds, duration_text
+from .batch_job import BatchJob
+from .job import FailOptions, Handler, Job, JobRunner, StopCause, check_handler, is_held_back, log_job, logger
 from .stop_signals import stop_signals
 
 # How long a job has to end after it was asked to stop.
@@ -61,6 +62,13 @@ class Settings:
             raise InvalidArgument("timeout must be more than 0; leave it out for no limit")
         self.grace = duration_seconds(grace, "grace")
         self.idle_timeout = None if idle_timeout is None else duration_seconds(idle_timeout, "idle_timeout")
+        # The library's options for a handler that takes batches.
+        self.batches: dict[str, object] = {}
+
+    def with_batches(self, size: int, wait: Duration) -> Settings:
+        check_count(size, "batch_size")
+        self.batches = {"batch_size": size, "batch_wait": duration_text(wait, "batch_wait")}
+        return self
 
 
 def _final_place(queue: QueueManagement, message: Message) -> str | None:
@@ -86,12 +94,14 @@ def _final_place(queue: QueueManagement, message: Message) -> str | None:
     return None
 
 
-def log_if_given_up(queue: QueueManagement, job: Job) -> None:
-    try:
-        if place := _final_place(queue, job.message):
-            job.log(logging.ERROR, place)
-    except Error as error:
-        job.log(logging.WARNING, f"may be parked or dead-lettered, but cannot be looked up: {error}")
+def log_if_given_up(queue: QueueManagement, messages: list[Message]) -> None:
+    for message in messages:
+        try:
+            if place := _final_place(queue, message):
+                log_job(message, logging.ERROR, place)
+        except Error as error:
+            log_job(message, logging.WARNING,
+                    f"may be parked or dead-lettered, but cannot be looked up: {error}")
 
 
 class Worker(abc.ABC):
@@ -101,7 +111,8 @@ class Worker(abc.ABC):
         self._queue = queue
         self._settings = settings
         self._consumer = Consumer(queue, settings.idle_timeout, is_worker=True, prefetch=settings.prefetch,
-                                  isolate_last_attempts=settings.isolate_last_attempts)
+                                  isolate_last_attempts=settings.isolate_last_attempts, **settings.batches)
+        self._job_type: type[Job] = BatchJob if settings.batches else Job
         self._job_numbers = itertools.count()
         # Guards changes of `_slots`.
         self._lock = threading.Lock()
@@ -179,7 +190,7 @@ class Worker(abc.ABC):
                                  error)
 
     def _begin_job(self, slot: int, message: Message) -> Job:
-        job = Job(message, next(self._job_numbers), self._settings.timeout)
+        job = self._job_type(message, next(self._job_numbers), self._settings.timeout)
         self._running[slot] = job
         self._newest_review = min(job.deadline, time.monotonic() + _REVIEW_SECONDS)
         if self._next_job_must_wake:
@@ -190,26 +201,30 @@ class Worker(abc.ABC):
         job = self._running.pop(slot)
         if isinstance(job.exception, (SystemExit, KeyboardInterrupt)):
             self._stop_with(job.exception)
+        elif job.fatal_error is not None:
+            self._stop_with(job.fatal_error)
         else:
             job.free_variables()
 
     def _settle_job(self, job: Job, failure: FailOptions | None) -> None:
         """It blocks."""
         try:
-            if failure is None:
+            if job.is_for_library(failure):
+                job.leave_to_library(failure)
+            elif failure is None:
                 job.message._end_block(None, may_ack_later=True)
             else:
-                with self._failing(job.message, failure) as call:
+                with self._failing(job.leased(), failure) as call:
                     call.wait()
         except Error as error:
             self._log_unsettled(job, error)
-        if self._may_be_given_up(job, failure):
-            log_if_given_up(self._queue, job)
+        if returned := self._may_be_given_up(job, failure):
+            log_if_given_up(self._queue, returned)
 
     @contextlib.contextmanager
-    def _failing(self, message: Message, failure: FailOptions) -> Iterator[Call[None]]:
+    def _failing(self, leased: Message | Batch, failure: FailOptions) -> Iterator[Call[None]]:
         options: FailOptions = {**failure, "quiet": True}  # The job logs it, with the traceback.
-        call = Call.finished(None) if message._settled else message._settle("fail", **options)
+        call = leased._settle_only([each for each in leased._messages() if not each._settled], "fail", options)
         with self._consumer._shutdown.limiting(call):
             yield call
 
@@ -231,12 +246,10 @@ class Worker(abc.ABC):
             job.log(logging.WARNING, f"was not settled, and may run again when its lease ends: {error}")
 
     @staticmethod
-    def _may_be_given_up(job: Job, failure: FailOptions | None) -> bool:
-        action = job.message._settled_by
-        if action == "fail":
-            return failure is None or not (failure.get("cause") in ("stopped", "unstarted")
-                                           or is_held_back(failure))
-        return action in ("nack", "reject")
+    def _may_be_given_up(job: Job, failure: FailOptions | None) -> list[Message]:
+        is_free = failure and (failure.get("cause") in ("stopped", "unstarted") or is_held_back(failure))
+        actions = ("nack", "reject") if is_free else ("nack", "reject", "fail")
+        return [message for message in job.messages if message._settled_by in actions]
 
     def _ask_to_stop(self, job: Job, cause: StopCause) -> None:
         job.ask_to_stop(cause)
@@ -249,7 +262,7 @@ class Worker(abc.ABC):
 
     def _review_job(self, job: Job, now: float) -> float:
         """Returns when the job next needs attention."""
-        if not job.is_cancelled and job.message._was_cancelled():
+        if not job.is_cancelled and job.has_cancelled_message():
             self._ask_to_stop(job, StopCause.CANCELLATION)
         if job.stop_cause is None:
             if now >= job.deadline:
@@ -363,7 +376,7 @@ class LocalWorker(ThreadWorker):
 
     def __init__(self, queue: QueueManagement, handler: Handler, settings: Settings,
                  stop: threading.Event | None) -> None:
-        check_handler(handler)
+        check_handler(handler, bool(settings.batches))
         if stop is not None and (not hasattr(stop, "is_set") or inspect.iscoroutinefunction(stop.wait)):
             raise TypeError(f"stop must be a threading.Event, not {stop!r}")
         super().__init__(queue, settings)
