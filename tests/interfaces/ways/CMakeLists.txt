@@ -93,3 +93,5 @@ peerq_jobs_test("every worker keeps turns, order and attempts, and stops cleanly
   Windows)
 peerq_jobs_test("every worker runs a job that may crash alone, and one process drains for it (S71)" Isolation)
 peerq_jobs_test("every worker judges a job by its own transaction (S76, S94)" Transactions)
+peerq_jobs_test("every worker commits the sends that a handler returns (S127)" ReturnedSends)
+peerq_jobs_test("every worker runs batches of jobs (S128)" Batches)

@@ -46,6 +46,13 @@ def moving(job, name, copies):
     return transaction
 
 
+def passing(returned, name, copies):
+    returned = returned or peerq.done_and()
+    for _ in range(copies):
+        returned.send(following, name)
+    return returned
+
+
 def steps_of(job):
     """Reports the start, and yields the job's name with each step. Closing it reports the end."""
     name, *steps = job.text.split()
@@ -62,7 +69,8 @@ def steps_of(job):
         report("end", name, job)
 
 
-def run_job(job):
+def run_job(job, returned=None):
+    """`returned` has the sends of the earlier jobs of its batch."""
     with contextlib.closing(steps_of(job)) as steps:
         for name, verb, value in steps:
             if verb == "sleep":
@@ -73,16 +81,18 @@ def run_job(job):
                 job.ack()
             if verb == "post":
                 asyncio.run_coroutine_threadsafe(post(name + " " * int(value)), background_loop()).result()
+            if verb == "pass":
+                returned = passing(returned, name, int(value))
             if verb == "move":
                 with contextlib.suppress(peerq.Error):
                     moving(job, name, int(value)).commit()
-                    return None
+                    return returned
             if verb == "fail":
                 return RuntimeError("own words")
-    return None
+    return returned
 
 
-async def run_job_async(job):
+async def run_job_async(job, returned=None):
     with contextlib.closing(steps_of(job)) as steps:
         for name, verb, value in steps:
             if verb == "sleep":
@@ -93,19 +103,42 @@ async def run_job_async(job):
                 await job.ack_async()
             if verb == "post":
                 await post(name + " " * int(value))
+            if verb == "pass":
+                returned = passing(returned, name, int(value))
             if verb == "move":
                 with contextlib.suppress(peerq.Error):
                     await moving(job, name, int(value)).commit_async()
-                    return None
+                    return returned
             if verb == "fail":
                 return RuntimeError("own words")
-    return None
+    return returned
+
+
+def run_batch(batch):
+    os.write(1, f"batch of {len(batch)}\n".encode())
+    result = None
+    for job in batch:
+        if isinstance(result := run_job(job, result), Exception):
+            break
+    return result or True
+
+
+async def run_batch_async(batch):
+    os.write(1, f"batch of {len(batch)}\n".encode())
+    result = None
+    for job in batch:
+        if isinstance(result := await run_job_async(job, result), Exception):
+            break
+    return result or True
 
 
 async def work_async(options):
     stop = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
-    await jobs.work_async(run_job_async, stop=stop, **options)
+    if "batch_size" in options:
+        await jobs.work_batches_async(run_batch_async, stop=stop, **options)
+    else:
+        await jobs.work_async(run_job_async, stop=stop, **options)
     os._exit(0)
 
 
@@ -115,8 +148,12 @@ def main(method, concurrency, *flags):
         options["isolate_last_attempts"] = False
     if "--prefetch=50" in flags:
         options["prefetch"] = 50
+    if "--batches" in flags:
+        options["batch_size"] = 10
     if method == "work_async":
         asyncio.run(work_async(options))
+    elif "batch_size" in options:
+        jobs.work_batches(run_batch, **options)
     else:
         jobs.work(run_job, **options)  # After its stop, it lets SIGTERM end the process.
 

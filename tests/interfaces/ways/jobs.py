@@ -8,6 +8,8 @@ Flags:
   --prefetch=50               Fixes the size of the window.
   --host                      No other process has the directory open. The C++ worker then opens a Node.
   --event-loop                One thread runs the handlers and the tasks of the service. Only in C++.
+  --batches                   The handler takes up to 10 jobs, and prints "batch of COUNT". It runs them in
+                              order until one fails. A supervisor has no such handlers.
 
 The body of a job is its name and its steps. The worker prints "start PID NAME RECEIVE_COUNT" before the
 steps, and a like line with "end" after them.
@@ -19,6 +21,7 @@ Steps:
   erase       Deletes the job's message.
   post=BYTES  Begins to send the name and that many spaces to the queue "next", and does not wait.
   move=COUNT  Deletes the message and sends that many to "next", in one transaction. Success ends the job.
+  pass=COUNT  Adds that many sends of the name to "next" to what the handler returns if it succeeds.
   throw       Throws an error with the text "own words". In C, it is the same as `fail`.
   fail        Returns such an error.
 """
@@ -104,6 +107,13 @@ class Workers(Rig):
 
     def starts(self, prefix: str = "") -> list[Event]:
         return [event for event in self.events() if event.kind == "start" and event.name.startswith(prefix)]
+
+    def batch_sizes(self) -> list[int]:
+        return list(map(int, re.findall(r"batch of (\d+)\n", self._log.read_text(errors="replace"))))
+
+    def passed(self) -> list[str]:
+        """The bodies in "next", in the order of their sends."""
+        return [job.body.decode() for job in self.next.list()]
 
     def await_starts(self, prefix: str, count: int = 1) -> list[Event]:
         wait_until(lambda: len(self.starts(prefix)) >= count, f"{count} starts of jobs named {prefix}...")
@@ -419,6 +429,151 @@ class Transactions(unittest.TestCase):
             workers.await_settled(1 + rounds * count)
             # A job needs one log entry for its lease, and one for its settlement.
             self.assertIn(workers.next.get(marker).applied - before, range(count, count * 5 // 2), step)
+
+
+class ReturnedSends(unittest.TestCase):
+    @for_every_kind
+    def test_sends_keep_their_order_and_share_commits(self, workers: Workers) -> None:
+        bodies = named("job", 300, "pass=1")
+        workers.host(bodies)
+        marker = workers.service.queue("other").send("marker").id
+        before = workers.service.open_queue("other").get(marker).applied
+        workers.start(1, "--prefetch=50")  # A busy machine would close a window that adapts.
+        workers.await_settled(len(bodies))
+        self.assertEqual(workers.passed(), [body.split()[0] for body in bodies])
+        # Without a window, each job needs two log entries.
+        self.assertLess(workers.service.open_queue("other").get(marker).applied - before, len(bodies))
+
+    @for_every_kind
+    def test_a_job_is_in_exactly_one_stage_after_a_kill(self, workers: Workers) -> None:
+        bodies = [*named("before", 150, "pass=2"), "fatal pass=2 wait=never", *named("after", 9, "pass=2")]
+        workers.prepare(bodies)
+        worker = workers.start(1, "--host", "--prefetch=50", sync_ms=20)
+        workers.await_starts("before", 100)
+        worker.kill()
+        workers.open()
+        left = [job.body.split()[0].decode() for job in workers.jobs.list()]
+        self.assertCountEqual(left * 2 + workers.passed(), [body.split()[0] for body in bodies] * 2)
+
+    @for_every_kind
+    def test_a_job_that_fails_or_has_settled_itself_sends_nothing(self, workers: Workers) -> None:
+        workers.host(["thrown pass=1 throw", "failed pass=1 fail", "erased pass=1 erase", "good pass=1"],
+                     max_receives=1)
+        worker = workers.start(1)
+        workers.await_settled(4)
+        self.assertEqual((workers.passed(), sorted(workers.parked())), (["good"], ["failed", "thrown"]))
+        worker.wait_for("the sends that it returned were not made")
+
+    def start_stage(self, workers: Workers, bodies: list[str], overflow: str, *flags: str) -> Process:
+        """The queue "next" has room for 4 messages, and holds 3."""
+        workers.host(bodies, max_receives=3, retry_base="20ms", visibility_timeout="3s")
+        workers.service.queue("next", max_messages=4, overflow=overflow).send_batch(["old"] * 3)
+        return workers.start(1, *flags)
+
+    def hold_back(self, workers: Workers) -> Process:
+        """Each job is too slow for a window, so the second one is the last that starts."""
+        worker = self.start_stage(workers, named("job", 5, "sleep=15 pass=1"), "block")
+        workers.await_starts("job", 2)
+        return worker
+
+    @for_every_kind
+    def test_a_full_queue_holds_the_stage_back_without_using_an_attempt(self, workers: Workers) -> None:
+        self.hold_back(workers)
+        time.sleep(3.3)  # longer than a lease
+        self.assertEqual([start.name for start in workers.starts()], ["job0", "job1"])
+        arrived = []
+        for _ in range(8):
+            with workers.next.receive(wait=PATIENCE) as message:
+                arrived.append(message.text)
+        self.assertEqual(arrived, ["old"] * 3 + [f"job{number}" for number in range(5)])
+        self.assertEqual([start.receive_count for start in workers.starts()], [1] * 5)
+
+    @for_every_kind
+    def test_a_stop_returns_the_job_that_waits_for_room(self, workers: Workers) -> None:
+        worker = self.hold_back(workers)
+        time.sleep(0.3)
+        worker.stop()
+        self.assertEqual(workers.passed(), ["old"] * 3 + ["job0"])
+        self.assertEqual([job.receive_count for job in workers.jobs.receive_batch(10)], [1] * 4)
+
+    @for_every_kind
+    def test_a_stop_commits_the_sends_that_wait(self, workers: Workers) -> None:
+        workers.prepare(named("job", 1_000, "pass=1"))
+        worker = workers.start(1, "--host", "--prefetch=50", sync_ms=30)
+        workers.await_starts("job", 60)
+        worker.stop()
+        workers.open()
+        self.assertEqual(workers.passed(), [start.name for start in workers.starts()])
+        self.assertEqual(workers.jobs.statistics().ready, 1_000 - len(workers.starts()))
+
+    @for_every_kind
+    def test_sends_that_can_never_fit_park_their_job_at_once(self, workers: Workers) -> None:
+        self.start_stage(workers, ["queue pass=5", "batch pass=1000", "good pass=1"], "block")
+        workers.await_settled(3)
+        self.assertEqual([start.receive_count for start in workers.starts()], [1] * 3)
+        self.assertIn("can never fit", workers.parked()["queue"])
+        self.assertRegex(workers.parked()["batch"], "1,?000")
+        self.assertEqual(workers.passed(), ["old"] * 3 + ["good"])
+
+    @for_every_kind
+    def test_another_refusal_fails_only_its_job(self, workers: Workers) -> None:
+        self.start_stage(workers, ["many pass=2", "good pass=1"], "reject", "--prefetch=50")
+        workers.await_settled(2)
+        self.assertEqual([start.receive_count for start in workers.starts("many")], [1, 2, 3])
+        self.assertEqual((list(workers.parked()), workers.passed()), (["many"], ["old"] * 3 + ["good"]))
+
+
+class Batches(unittest.TestCase):
+    @for_kinds(*PROGRAMS)
+    def test_a_batch_commits_its_deletes_and_sends_together(self, workers: Workers) -> None:
+        bodies = named("job", 25, "pass=1")
+        workers.host(bodies)
+        workers.start(1, "--batches", "--prefetch=50")
+        workers.await_settled(len(bodies))
+        self.assertEqual(workers.batch_sizes(), [10, 10, 5])
+        self.assertEqual(workers.passed(), [body.split()[0] for body in bodies])
+
+    @for_kinds(*PROGRAMS)
+    def test_a_fifo_batch_has_one_job_of_each_group(self, workers: Workers) -> None:
+        names = [f"{group}{number}" for group in "abc" for number in range(4)]
+        workers.host([peerq.Outgoing(name, group_id=name[0], deduplication_id=name) for name in names],
+                     type="fifo")
+        workers.start(1, "--batches")
+        workers.await_settled(len(names))
+        started = iter(start.name for start in workers.starts())
+        for size in workers.batch_sizes():
+            self.assertEqual(len({next(started)[0] for _ in range(size)}), size)
+        self.assertEqual(workers.batch_sizes()[0], 3)
+        self.assertEqual(sorted((start.name for start in workers.starts()), key=lambda name: name[0]), names)
+
+    @for_kinds(*PROGRAMS)
+    def test_the_jobs_of_a_failed_batch_run_singly_and_only_then_count(self, workers: Workers) -> None:
+        workers.host(["erased erase", "good pass=1", "thrown throw", "failed fail", "last pass=1"],
+                     max_receives=2, retry_base="20ms")
+        workers.start(1, "--batches")
+        workers.await_settled(5)
+        self.assertEqual(workers.batch_sizes(), [5] + [1] * 6)
+        counts = {name: [start.receive_count for start in workers.starts(name)]
+                  for name in ("erased", "good", "thrown", "failed", "last")}
+        self.assertEqual(counts, {"erased": [1], "good": [1, 1], "thrown": [1, 1, 2], "failed": [1, 2],
+                                  "last": [1]})
+        self.assertCountEqual(workers.passed(), ["good", "last"])
+        self.assertEqual(["own words" in reason for reason in workers.parked().values()], [True] * 2)
+
+    @for_kinds(*PROGRAMS)
+    def test_the_leases_of_a_batch_and_of_its_single_runs_are_extended(self, workers: Workers) -> None:
+        workers.host(["slow sleep=2200", "failed fail", "last"], visibility_timeout="2s", max_receives=1)
+        workers.start(1, "--batches")
+        workers.await_settled(3)
+        self.assertEqual((workers.batch_sizes(), list(workers.parked())), ([3, 1, 1, 1], ["failed"]))
+
+    @for_kinds(*PROGRAMS)
+    def test_a_batch_whose_sends_do_not_fit_together_runs_singly(self, workers: Workers) -> None:
+        workers.host(named("job", 3, "pass=400"), max_receives=1)
+        workers.start(1, "--batches")
+        workers.await_settled(3)
+        self.assertEqual((workers.batch_sizes(), workers.parked()), ([3, 1, 1, 1], {}))
+        self.assertEqual(workers.next.statistics().ready, 1_200)
 
 
 if __name__ == "__main__":
