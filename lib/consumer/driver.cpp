@@ -3,7 +3,6 @@
 #include "consumer/driver.hpp"
 
 #include <algorithm>
-#include <ranges>
 #include <span>
 
 #include "api/queue/known_options.hpp"
@@ -108,8 +107,7 @@ void WorkerDriver::start(Requests& requests) {
   const bool settles =
       !requests.deletes.empty() || !requests.shipments.empty() || !requests.settlements.empty();
   if (settles && !node::SubmitBatch::is_open()) batch.emplace();
-  for (auto&& deletes : requests.deletes | std::views::as_rvalue | std::views::chunk(limits::batch_max))
-    send_deletes(std::ranges::to<HeldList>(deletes));
+  if (!requests.deletes.empty()) send_deletes(std::move(requests.deletes));
   for (Shipment& shipment : requests.shipments) ship(std::move(shipment));
   for (const auto& [job, decision] : requests.settlements) settle(job, decision, {});
   if (!requests.releases.empty()) send_releases(requests.releases);
@@ -187,6 +185,7 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
                               (progress_.releasing > 0 && intake_.window().has_closed_since(plan.mark));
   const std::size_t free_slots =
       follows_window ? 0 : intake_.slots() - std::min(intake_.slots(), occupancy());
+  const std::size_t in_order = intake_.count_in_order(plan, arrived, held_);
   const Held* last_ahead = nullptr;
   for (std::size_t i = 0; i < arrived.size(); ++i) {
     auto held = std::make_shared<Held>(std::move(arrived[i]));
@@ -194,6 +193,7 @@ void WorkerDriver::received(const PlannedReceive& plan, Result<std::vector<Deliv
     held->runs_alone = intake_.isolation().is_on() && intake_.isolation().must_run_alone(held->delivery);
     held->since = time;
     held->ahead = intake_.terms_of(plan, i, held->delivery, i < free_slots, time);
+    if (i >= in_order) held->ahead = AheadTerms{.mark = plan.mark, .until = time};
     if (held->ahead) last_ahead = held.get();
     held_.insert(held);
     check_leases_at(leases_->watch(held));
@@ -275,6 +275,19 @@ void WorkerDriver::watch_window(SteadyTime time) {
   }
 }
 
+/// Under the lock. The ready messages have no free handler any more, so they return unless one becomes free
+/// soon.
+void WorkerDriver::limit_waiting(SteadyTime time) {
+  ReceiveWindow& window = intake_.window();
+  if (order_.ready() == 0 || (!window.adapts() && window.size() > 0)) return;
+  const AheadTerms terms{
+      .mark = window.begin_receive(), .until = time + window.hold(), .is_in_window = false};
+  order_.for_each_ready([&terms](Held& held) {
+    if (!held.ahead && !held.is_rerun) held.ahead = terms;
+  });
+  check_at(terms.until);
+}
+
 /// Sends the deletes that wait, returns the messages that a slow job holds up, and ends a rest.
 void WorkerDriver::check(SteadyTime armed_for) {
   Lock lock(mutex_);
@@ -326,7 +339,7 @@ void WorkerDriver::lose(const HeldPtr& held) {
 [[gnu::flatten]] std::size_t WorkerDriver::startable() const {
   const std::size_t ready = order_.ready();
   if (ready == 0 || progress_.is_stopping || intake_.has_surplus(occupancy())) return 0;
-  if (outbox_.is_held_back()) return 0;
+  if (outbox_.lacks_room()) return 0;
   if (batching_) return may_start_batch() ? 1 : 0;
   const std::size_t idle = intake_.slots() - progress_.running;
   if (progress_.leaving == 0) return std::min(ready, idle);

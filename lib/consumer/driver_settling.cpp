@@ -71,7 +71,11 @@ void WorkerDriver::finish(Lock lock, const HeldPtr& held, const Decision& decisi
     }
     check_at(held->since + intake_.window().hold());
   } else {
+    // FIFO groups get their next turns in the order of their deletes.
+    HeldList earlier;
+    if (held->group_lease() != nullptr) earlier.swap(unsent_);
     lock.unlock();
+    if (!earlier.empty()) send_deletes(std::move(earlier));
     settle(held, decision, std::move(answer));
     lock.lock();
   }
@@ -151,7 +155,7 @@ void WorkerDriver::finish_all(Lock lock, DecidedJobs decided, bool may_commit) {
 /// Under the lock.
 void WorkerDriver::note_outcome(Held& job, const Decision& decision) noexcept {
   job.is_leaving = !progress_.is_stopping && !job.lost && removes_message(decision);
-  if (!decision.runs_singly) ++progress_.handled;
+  if (!job.is_rerun) ++progress_.handled;
   if (decision.failed) ++progress_.failed;
   if (decision.failed || job.lost) intake_.window().note_failure(job.delivery);
   // Such a job keeps its slot for a while, so that the worker does not run through the backlog.
@@ -266,6 +270,11 @@ void WorkerDriver::flush_deletes() {
 }
 
 void WorkerDriver::send_deletes(HeldList messages) {
+  if (messages.size() > limits::batch_max) {
+    for (const auto& part : messages | std::views::chunk(limits::batch_max))
+      send_deletes(HeldList(std::from_range, part));
+    return;
+  }
   std::vector<Delivery> deliveries;
   deliveries.reserve(messages.size());
   for (const auto& held : messages) deliveries.push_back(held->delivery);
