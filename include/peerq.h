@@ -514,9 +514,9 @@ int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, i
 /** The part of peerq_consumer_ack_later that never waits. Returns 1 if that was enough. Otherwise it returns
  * 0, and the caller must still ack the message, which also reports any error. */
 int peerq_consumer_try_ack_later(peerq_consumer* consumer, peerq_message* message);
-/** Ends the consumer's last job without blocking: its delete and the sends of `transaction` commit together or
- * not at all, and share that commit with other jobs (S127). It empties the transaction, which can then serve
- * the next job. With NULL, nothing is sent. The message may be freed at once.
+/** Ends the consumer's last job without blocking: its delete and the sends of `transaction` commit together
+ * or not at all, and share that commit with other jobs (S127). It empties the transaction, which can then
+ * serve the next job. With NULL, nothing is sent. The message may be freed at once.
  *
  * While a queue whose overflow is "block" has no room, the consumer keeps the lease and returns no other job:
  * with the option worker, peerq_consumer_next then outlasts its `wait`. Sends that can never fit reject the

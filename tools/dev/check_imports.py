@@ -17,7 +17,7 @@ from pathlib import Path
 # The modules of the core, from the bottom up. Each imports only its own layer and those below it.
 LAYERS = {
     "library": "_typing _passwords _errors _native _warnings",
-    "calls": "_options _json _text _turns _call _sends _results _record",
+    "calls": "_options _json _text _turns _call _sends _results _packed _record",
     "results": "_statistics _monitoring _views _lazy",
     "process": "_log _unsettled _fork",
     "messages": "_message _member _steps _consumer _management",

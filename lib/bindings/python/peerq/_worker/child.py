@@ -6,7 +6,7 @@ Each slot has a private connection to the supervisor, on which bodies travel as 
     supervisor:  an Assignment
     child:       ("started",)
     child:       any number of ("call", name, arguments, keywords), each answered with a Reply
-    child:       ("ended", FailOptions or None, whether the message needs no further settlement, ForwardedSteps)
+    child:       ("ended", FailOptions or None, whether the message is settled or will be, ForwardedSteps)
 
 On the control socket, the supervisor sends STOP_REQUEST, and the child sends a byte to ask for its shutdown.
 """

@@ -187,6 +187,9 @@ class Job:
     def has_cancelled_message(self) -> bool:
         return any(message._was_cancelled() for message in self.messages)
 
+    def _has_lost_lease(self) -> bool:
+        return any(message._has_lost_lease() for message in self.messages)
+
     def _check_cancelled(self) -> bool:
         if not self.is_cancelled and self.has_cancelled_message():
             self.is_cancelled = True
@@ -194,7 +197,7 @@ class Job:
 
     def is_stop_requested(self) -> bool:
         """For the handler, which knows of the request from then on."""
-        if self.stop_cause or self._check_cancelled() or any(each._has_lost_lease() for each in self.messages):
+        if self.stop_cause or self._check_cancelled() or self._has_lost_lease():
             self._has_seen_request = True
         return self._has_seen_request
 

@@ -224,7 +224,8 @@ class Worker(abc.ABC):
     @contextlib.contextmanager
     def _failing(self, leased: Message | Batch, failure: FailOptions) -> Iterator[Call[None]]:
         options: FailOptions = {**failure, "quiet": True}  # The job logs it, with the traceback.
-        call = leased._settle_only([each for each in leased._messages() if not each._settled], "fail", options)
+        unsettled = [message for message in leased._messages() if not message._settled]
+        call = leased._settle_only(unsettled, "fail", options)
         with self._consumer._shutdown.limiting(call):
             yield call
 
