@@ -84,12 +84,13 @@ c_program() {
   awk -v "directory=$scratch" -f "$here/readme/extract.awk" "$source_dir/docs/manual/interfaces/c.md"
   pc_dir=$(dirname "$(find "$work/prefix_$1" -name peerq-c.pc)")
   "$source_dir/tests/interfaces/c/interface.sh" exports "$pc_dir/../libpeerq_c.so"
-  for example in hello retry; do
+  for example in hello retry stage; do
     cc -std=c99 -Wall -Wextra -pedantic -Werror $example.c -o $example \
       $(PKG_CONFIG_PATH=$pc_dir pkg-config --cflags --libs peerq-c)
   done
   LD_LIBRARY_PATH=$(dirname "$pc_dir") ./hello | grep -x "received: hello"
   LD_LIBRARY_PATH=$(dirname "$pc_dir") ./retry
+  LD_LIBRARY_PATH=$(dirname "$pc_dir") ./stage
   cmake -G Ninja -B build "-DCMAKE_PREFIX_PATH=$work/prefix_$1" -DCMAKE_DISABLE_FIND_PACKAGE_fmt=ON
   cmake --build build
   build/hello | grep -x "received: hello"
