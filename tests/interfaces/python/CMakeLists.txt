@@ -39,6 +39,7 @@ peerq_python_test("counted, hanging and failed syncs" "" python3 test_syncs.py
 peerq_python_test("common idioms" "" python3 test_idioms.py)
 peerq_python_test("fork, Ctrl-C and exit" "" python3 test_processes.py)
 peerq_python_test("workers on threads and tasks" "" python3 test_worker.py)
+peerq_python_test("handlers that return sends or take batches (S127, S128)" "" python3 test_worker_results.py)
 peerq_python_test("worker processes" "" python3 test_work_command.py)
 peerq_python_test("workers and the tool as process 1" "" python3 test_first_process.py)
 peerq_python_test("handlers that fail or hang" "" python3 test_worker_faults.py Failures Hangs)

@@ -138,6 +138,26 @@ class Jobs(JobsCase):
                      and not getattr(_native.library, name)._flags_ & ctypes._FUNCFLAG_PYTHONAPI}
         self.assertLess(sum(releasing.values()), len(sent), releasing)
 
+    def test_returned_sends_take_one_call_more_than_an_ack(self):
+        following = self.service.queue("following")
+        self.jobs.send_batch(["job"] * 100)
+        with counting() as counts:
+            self.jobs.work(lambda job: peerq.done_and().send(following, job.body), idle_timeout=0)
+        self.assertEqual({name: count for name, count in counts.items() if "transaction" in name},
+                         {"peerq_transaction_new": 1, "peerq_transaction_send": 100,
+                          "peerq_transaction_free": 1})
+        self.assertEqual((counts["peerq_consumer_ack_and"], following.statistics().ready), (100, 100))
+
+    def test_a_job_of_a_batch_takes_no_call(self):
+        sent = self.jobs.send_batch(["job"] * 1_000)
+        seen = []
+        with counting() as counts:
+            self.jobs.work_batches(lambda batch: seen.extend(job.id for job in batch) or True, idle_timeout=0,
+                                   batch_size=250)
+        self.assertEqual((seen, self.jobs.statistics().deleted), ([each.id for each in sent], 1_000))
+        del counts["peerq_message_cancelled"]  # The watcher may look at a running batch.
+        self.assertLess(counts.total(), 250, counts)
+
 
 class Listings(JobsCase):
     def test_a_page_takes_the_same_calls_whatever_its_length(self):

@@ -72,6 +72,12 @@ class Counting(SyncCase):
             async def job_async(message):
                 job(message)
 
+            following = service.queue("following")
+
+            def stage(message):
+                job(message)
+                return peerq.done_and().send(following, message.body)
+
             disk.delay_syncs(4_000)
             end = time.monotonic() + {PATIENCE / 2}
             while not has_shared:
@@ -87,6 +93,17 @@ class Counting(SyncCase):
 
     def test_the_quick_jobs_of_a_task_share_their_syncs(self):
         self.check_sharing("asyncio.run(jobs.work_async(job_async, idle_timeout=0))")
+
+    def test_the_quick_jobs_of_a_stage_share_their_syncs(self):
+        self.check_sharing("jobs.work(stage, idle_timeout=0)")
+
+    def test_a_batch_takes_at_most_two_syncs(self):
+        self.run_host("""
+            jobs.send_batch(["job"] * 1_000)
+            before = disk.syncs_begun()
+            jobs.work_batches(lambda batch: True, batch_size=100, idle_timeout=0)
+            assert disk.syncs_begun() - before <= 20 and jobs.statistics().deleted == 1_000
+        """)
 
     def test_a_small_window_does_not_limit_the_threads_that_share_a_sync(self):
         self.check_sharing("jobs.work(job, idle_timeout=0, concurrency=30, prefetch=1)", job_seconds=0.002)
