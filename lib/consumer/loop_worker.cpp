@@ -127,13 +127,21 @@ void LoopWorker::end_loop(JobLoop& loop) {
     loop.has_ended = true;
     if (std::exchange(loop.is_slot, false)) --loops_;
     end_job_of(loop);
+    count_handlers();
     begin_flush(/*keeps_lone=*/true);
   });
 }
 
+/// Under the lock. Several threads may share a loop. A call that was stopped takes no job, and must not make
+/// sends wait for room after the last loop has ended.
+void LoopWorker::count_handlers() {
+  const auto is_asking = [](const TakerPtr& taker) { return !taker->stop.stop_requested(); };
+  const auto asking = static_cast<std::size_t>(std::ranges::count_if(takers_, is_asking));
+  set_handlers(std::max(loops_, progress().running + asking));
+}
+
 void LoopWorker::advance(Lock& lock) {
-  // Several threads may share a loop.
-  set_handlers(std::max(loops_, progress().running + takers_.size()));
+  count_handlers();
   drop_surplus();
   std::vector<TakerPtr> answered;
   bool is_polled = false;

@@ -116,6 +116,7 @@ class LoopWorker final : public WorkerDriver {
   void note_check(SteadyTime time) override;
   void report(const Error& error) override;
 
+  void count_handlers();
   void serve(Taker& taker);
   void hand_over(Taker& taker, const HeldPtr& job);
   bool is_working(const Held& job) const;

@@ -122,6 +122,41 @@ static void check_returned_sends(void) {
   peerq_service_free(service);
 }
 
+/* A loop is stopped while its job waits for room. A later flush must wait for the job's return. */
+static void check_stop_of_held_back_stage(void) {
+  peerq_service* service = NULL;
+  peerq_queue *jobs = NULL, *full = NULL;
+  peerq_transaction* sends = NULL;
+  peerq_consumer* consumer = NULL;
+  peerq_message* message = NULL;
+  peerq_call* call = NULL;
+  OK(peerq_open("data", NULL, &service, E));
+  OK(peerq_declare_queue(service, "stage", WITH("visibility_timeout", "1h"), &jobs, E));
+  OK(peerq_declare_queue(service, "full", WITH("max_messages", "1", "overflow", "block"), &full, E));
+  peerq_queue* const observed = open_queue("stage", NULL);
+  send_text(jobs, "job");
+  send_text(full, "old");
+  OK(peerq_transaction_new(service, &sends, E));
+  OK(peerq_transaction_send(sends, full, "new", 3, NULL, E));
+  OK(peerq_consumer_new(jobs, WITH("worker", "true"), &consumer, E));
+  OK(peerq_consumer_next(consumer, &message, NULL, NULL, wait_limit_ms, &call, E));
+  OK(peerq_consumer_ack_and(consumer, message, sends, E));
+  peerq_message_free(message);
+  OK(peerq_consumer_next(consumer, &message, NULL, NULL, 0, &call, E));
+  CHECK(call != NULL && !becomes_readable(call, 120));
+  peerq_call_free(call);
+  peerq_consumer_free(consumer);
+  OK(peerq_consumer_new(jobs, WITH("worker", "true"), &consumer, E));
+  OK(peerq_consumer_flush(consumer, wait_limit_ms, &call, E));
+  CHECK(counter(observed, "ready") == 1);
+  peerq_consumer_free(consumer);
+  peerq_transaction_free(sends);
+  peerq_queue_free(observed);
+  peerq_queue_free(full);
+  peerq_queue_free(jobs);
+  peerq_service_free(service);
+}
+
 /* Checks the size of the next batch and the body of its first message, and takes only that one. */
 static peerq_message* first_of_batch(peerq_consumer* consumer, size_t size, const char* body,
                                      peerq_results** batch) {
@@ -170,6 +205,7 @@ static void check_batches_of_jobs(void) {
 void test_consumer(void) {
   check_worker();
   check_returned_sends();
+  check_stop_of_held_back_stage();
   check_batches_of_jobs();
   peerq_queue* const queue = open_queue("jobs", WITH("visibility_timeout", "1h"));
   for (char body[] = "a"; *body <= 'z'; ++*body) send_text(queue, body);
