@@ -51,7 +51,8 @@ bool DispatchOrder::add_rerun(const HeldPtr& held) {
     if (is_new) at->second.current = held;
     if (at->second.current != held) return false;
   }
-  ready_.insert(ready_.begin() + static_cast<std::ptrdiff_t>(reruns()), held);
+  const auto end = ready_.begin() + static_cast<std::ptrdiff_t>(reruns());
+  ready_.insert(std::ranges::upper_bound(ready_.begin(), end, held->place, {}, &Held::place), held);
   return true;
 }
 

@@ -59,6 +59,8 @@ struct Held {
   bool has_ended = false;
   /// It runs in a batch that another job stands for.
   bool is_companion = false;
+  /// Its position in that batch.
+  std::uint16_t place = 0;
   /// It was in a batch that has failed.
   bool is_rerun = false;
   /// The window has been told how long its job took.
@@ -115,7 +117,7 @@ class DispatchOrder {
  public:
   /// Adds a received message. Messages of one group must be added in their order, one lease after the other.
   void add(HeldPtr held);
-  /// Makes a job that has begun ready again, behind the other reruns. False if its group has moved on.
+  /// Makes a job that has begun ready again, at its place among the reruns. False if its group has moved on.
   bool add_rerun(const HeldPtr& held);
   /// The number of ready messages that are `Held::is_rerun`. They come first.
   std::size_t reruns() const noexcept;

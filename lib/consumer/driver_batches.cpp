@@ -49,6 +49,7 @@ void WorkerDriver::fill_batch(Held& first) {
     if (runs_singly(next) || next.lost || was_cancelled(next.delivery) || is_outdated(&next, time)) break;
     first.companions.push_back(order_.take());
     first.companions.back()->is_companion = true;
+    first.companions.back()->place = static_cast<std::uint16_t>(first.companions.size());
     first.companions.back()->stop = first.stop;
     ++progress_.companions;
   }

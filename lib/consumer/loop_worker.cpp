@@ -295,6 +295,8 @@ void LoopWorker::note_check(SteadyTime time) {
 }
 
 void LoopWorker::report(const Error& error) {
+  if (error == errc::invalid_argument)
+    return node().warn(fmt::format("queue {}: {}", queue().name(), error.text()));
   node().warn(fmt::format("queue {}: a message was not settled, and its job may run again: {}",
                           queue().name(), error.text()));
 }

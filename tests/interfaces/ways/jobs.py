@@ -557,7 +557,7 @@ class Batches(unittest.TestCase):
                   for name in ("erased", "good", "thrown", "failed", "last")}
         self.assertEqual(counts, {"erased": [1], "good": [1, 1], "thrown": [1, 1, 2], "failed": [1, 2],
                                   "last": [1]})
-        self.assertCountEqual(workers.passed(), ["good", "last"])
+        self.assertEqual(workers.passed(), ["good", "last"])
         self.assertEqual(["own words" in reason for reason in workers.parked().values()], [True] * 2)
 
     @for_kinds(*PROGRAMS)

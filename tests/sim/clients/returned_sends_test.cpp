@@ -34,11 +34,18 @@ TEST_CASE("S127 returned sends share their commits, as deletes do") {
   CAPTURE(uses_client, is_bounded, prefetch.value_or(1));
   Stage rig(uses_client, {}, is_bounded ? blocking_at(500) : QueueOptions());
   send_numbers(rig.jobs, 500);
-  const std::uint64_t before = rig.commits();
+  std::uint64_t before = rig.commits();
+  Consumer deleting(rig.jobs, {.prefetch = prefetch}, [](const Delivery&) {});
+  drain_stage(deleting);
+  const std::uint64_t commits_of_deletes = rig.commits() - before;
+
+  send_numbers(rig.jobs, 500);
+  before = rig.commits();
   Numbers started;
   Consumer consumer = passing_on(rig, started, {.prefetch = prefetch});
   drain_stage(consumer);
-  CHECK((rig.commits() - before < 100) == (prefetch != 0U));
+  CHECK(rig.commits() - before <= commits_of_deletes + 10);
+  if (!prefetch) CHECK(rig.commits() - before < 50);
   CHECK(started == numbers_below(500));
   CHECK(take_numbers(rig.next) == started);
   CHECK(consumer.statistics().handled == 500);
