@@ -515,8 +515,8 @@ int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, i
  * 0, and the caller must still ack the message, which also reports any error. */
 int peerq_consumer_try_ack_later(peerq_consumer* consumer, peerq_message* message);
 /** Ends the consumer's last job without blocking: its delete and the sends of `transaction` commit together
- * or not at all, and share that commit with other jobs (S127). It empties the transaction, which can then
- * serve the next job. With NULL, nothing is sent. The message may be freed at once.
+ * or not at all, and share that commit with other jobs (S127). On success it empties the transaction for
+ * the next job. With NULL, nothing is sent. The message may be freed at once.
  *
  * While a queue whose overflow is "block" has no room, the consumer keeps the lease and returns no other job:
  * with the option worker, peerq_consumer_next then outlasts its `wait`. Sends that can never fit reject the
@@ -527,7 +527,8 @@ int peerq_consumer_ack_and(peerq_consumer* consumer, peerq_message* message, pee
                            peerq_error** error);
 /** Like peerq_consumer_next, for a consumer that takes batches. The results are those of peerq_receive_batch,
  * and have no items after an empty wait. End each batch with peerq_consumer_ack_and or with the next
- * function, unless you settle all of its messages yourself. */
+ * function, unless you settle all of its messages yourself. Before that, take or borrow every message, or
+ * free the results, which releases the others. */
 int peerq_consumer_next_batch(peerq_consumer* consumer, peerq_results** results, int wait_ms,
                               peerq_call** call, peerq_error** error);
 /** Says that the consumer's last batch, whose first message this is, has failed. It does not block. If the

@@ -3,7 +3,9 @@
 // group one at a time (S42).
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <list>
 #include <memory>
@@ -49,6 +51,8 @@ struct Held {
   Delivery delivery;
   /// The source of the handler's stop token. It has no state if the handler takes no token.
   std::stop_source stop{std::nostopstate};
+  /// It is in the batch of a loop, and the program has not asked for it yet.
+  std::atomic<bool> is_unclaimed{false};
 
   // Guarded by the driver's mutex.
   /// No other handler may run beside its own.

@@ -16,7 +16,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <exception>
 #include <memory>
 #include <mutex>
@@ -240,8 +239,7 @@ class WorkerDriver : public std::enable_shared_from_this<WorkerDriver> {
   void committed(const Shipment& shipment, SteadyTime sent_at);
   void refused(Shipment shipment, const Error& error, SteadyTime sent_at);
   void review_wait_for_room();
-  void return_held_back(const std::deque<FinishedWork>& work, const Error& error);
-  void settle_refused(const FinishedWork& work, const Decision& decision);
+  void settle_refused(const FinishedWork& work, Refusal refusal, const Error& error);
 
   void end_turn(Held& held) noexcept;
   void end_run(Held& first) noexcept;

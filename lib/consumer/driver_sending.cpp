@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 
 #include "api/queue/outgoing.hpp"
@@ -18,17 +17,30 @@ namespace {
 /// A wait for room is logged and renewed after this long.
 constexpr std::chrono::seconds room_wait{60};
 
-/// Whether a transaction with the work of other jobs might not get this error.
-bool may_be_caused_by_job(const Error& error) {
+Refusal refusal_of(const Shipment& shipment, const Error& error) {
+  if (error == errc::storage_full) return Refusal::disk_full;
+  if (error == errc::cancelled && shipment.wait.stop_possible()) return Refusal::lacks_room;
   const bool is_unavailable = error == errc::timeout || error == errc::no_quorum ||
                               error == errc::unreachable || error == errc::closed || error == errc::forked;
-  return !is_unavailable && error.happened() == Happened::no;
+  if (is_unavailable || error.happened() != Happened::no) return Refusal::not_settled;
+  if (shipment.work.size() > 1) return Refusal::of_several;
+  const HeldList& jobs = shipment.work.front().jobs;
+  const RefusedTransaction::Cause cause = Access::state(jobs.front()->delivery)->back_pressure.cause();
+  if (cause == RefusedTransaction::Cause::back_pressure) return Refusal::lacks_room;
+  if (jobs.size() > 1) return Refusal::of_batch;
+  if (has_lease_ended(error.code)) return Refusal::not_settled;
+  return cause == RefusedTransaction::Cause::too_large ? Refusal::too_large : Refusal::of_job;
 }
 
-RefusedTransaction::Cause cause_of_refusal(const Shipment& shipment, const Error& error) {
-  if (error == errc::cancelled && shipment.wait.stop_possible())
-    return RefusedTransaction::Cause::back_pressure;
-  return Access::state(shipment.work.front().jobs.front()->delivery)->back_pressure.cause();
+/// A worker that `goes_on` pauses before it returns a job that is held back (S94).
+Decision decision_after(Refusal refusal, const Error& error, bool goes_on) {
+  if (refusal == Refusal::of_job) return {.outcome = retry(error.text()), .failed = true};
+  if (refusal == Refusal::too_large) return {.outcome = reject(error.text()), .failed = true};
+  // One lease of the batch may have ended, so each is checked first.
+  if (refusal == Refusal::of_batch)
+    return {.outcome = release, .own = OwnSettlement::transaction, .runs_singly = true};
+  if (refusal == Refusal::not_settled || !goes_on) return {.outcome = release};
+  return {.outcome = retry(error.text()), .is_held_back = true};
 }
 
 /// Whether the work sends more to its own queue than it deletes.
@@ -80,46 +92,34 @@ void WorkerDriver::committed(const Shipment& shipment, SteadyTime sent_at) {
 }
 
 void WorkerDriver::refused(Shipment shipment, const Error& error, SteadyTime sent_at) {
-  const auto cause = cause_of_refusal(shipment, error);
-  const bool is_single = shipment.work.size() == 1;
-  const bool lacks_room = is_single && cause == RefusedTransaction::Cause::back_pressure;
-  const bool fails_job = is_single && may_be_caused_by_job(error) && !has_lease_ended(error.code);
-  const bool fails_batch = is_single && may_be_caused_by_job(error) && shipment.work.front().jobs.size() > 1;
-  const bool is_divided = !is_single && may_be_caused_by_job(error);
-  if (lacks_room && now() >= sent_at + room_wait / 2 && error == errc::queue_full)
+  const Refusal refusal = refusal_of(shipment, error);
+  const FinishedWork& first = shipment.work.front();
+  if (refusal == Refusal::lacks_room && error == errc::queue_full && now() >= sent_at + room_wait / 2) {
     node().warn(fmt::format("queue {}: its worker is held back: {}", queue_.name(), error.text()));
-  if (!lacks_room && !fails_job && !fails_batch && !is_divided)
+  } else if (refusal == Refusal::of_batch) {
+    node().warn(
+        fmt::format("queue {}: the {} jobs of a batch run again singly, because its sends were refused: {}",
+                    queue_.name(), first.jobs.size(), error.text()));
+  } else if (refusal == Refusal::not_settled) {
     report({error.code, fmt::format("a job's delete and sends have failed: {}", error.text())});
-
-  const bool adds_to_own = lacks_room && adds_to(queue_, shipment.work.front());
+  }
+  const bool adds_to_own = refusal == Refusal::lacks_room && adds_to(queue_, first);
 
   Lock lock(mutex_);
   if (adds_to_own) due().reads_options = true;  // for the next refusal, if the queue has become bounded
-  if (is_divided) {
+  // If its own queue is the full one, only the jobs behind it can make room.
+  const bool may_wait = !adds_to_own || !intake_.window().is_bounded();
+  if (refusal == Refusal::of_several) {
     outbox_.divide(std::move(shipment), error.code);
-  } else if (lacks_room && !(adds_to_own && intake_.window().is_bounded())) {
+  } else if (refusal == Refusal::lacks_room && may_wait) {
     const bool was_stopped = shipment.wait.stop_requested();
     outbox_.hold_back(std::move(shipment));
-    if (was_stopped || !may_wait_for_room()) return_held_back(outbox_.take_waiting(), error);
+    if (was_stopped || !may_wait_for_room()) {
+      for (const FinishedWork& work : outbox_.take_waiting()) settle_refused(work, refusal, error);
+    }
   } else {
     outbox_.end(shipment, error.code);
-    if (lacks_room) {
-      // If its own queue is the full one, only the jobs behind it can make room.
-      return_held_back({std::move(shipment.work.front())}, error);
-    } else if (fails_batch) {
-      settle_refused(shipment.work.front(),
-                     {.outcome = peerq::release, .own = OwnSettlement::transaction, .runs_singly = true});
-    } else if (fails_job) {
-      const bool is_too_large = cause == RefusedTransaction::Cause::too_large;
-      settle_refused(shipment.work.front(),
-                     {.outcome = is_too_large ? reject(error.text()) : retry(error.text()), .failed = true});
-    } else {
-      for (const HeldPtr& job :
-           shipment.work | std::views::transform(&FinishedWork::jobs) | std::views::join) {
-        leases_->forget(job);
-        end_settlement(*job, MessageFate::unknown);
-      }
-    }
+    for (const FinishedWork& work : shipment.work) settle_refused(work, refusal, error);
   }
   lock.unlock();
   advance_later();  // a refusal can come inside the call, and so can the next one
@@ -136,19 +136,16 @@ void WorkerDriver::review_wait_for_room() {
   if (!outbox_.wait_source().stop_requested()) due().room_wait = outbox_.wait_source();
 }
 
-/// Under the lock. A worker that goes on pauses first, as after any job that is held back (S94).
-void WorkerDriver::return_held_back(const std::deque<FinishedWork>& work, const Error& error) {
-  Decision decision{.outcome = peerq::release};
-  if (!progress_.is_stopping && handlers_ > 0)
-    decision = {.outcome = retry(error.text()), .is_held_back = true};
-  close_window();
-  for (const FinishedWork& one : work) settle_refused(one, decision);
-}
-
-/// Under the lock.
-void WorkerDriver::settle_refused(const FinishedWork& work, const Decision& decision) {
+/// Under the lock, for work that has left the outbox.
+void WorkerDriver::settle_refused(const FinishedWork& work, Refusal refusal, const Error& error) {
+  const Decision decision = decision_after(refusal, error, !progress_.is_stopping && handlers_ > 0);
+  if (decision.is_held_back) close_window();
   for (const HeldPtr& job : work.jobs) {
     leases_->forget(job);
+    if (refusal == Refusal::not_settled) {
+      end_settlement(*job, MessageFate::unknown);
+      continue;
+    }
     if (std::exchange(job->is_leaving, false)) --progress_.leaving;
     if (decision.runs_singly) ++progress_.rerunning;
     if (decision.failed) {

@@ -102,6 +102,13 @@ Error LoopWorker::complete(const LoopPtr& loop, const Delivery& first, Outcome o
   if (!is_last_job_of(*loop, first))
     return {errc::invalid_argument,
             "the message is not the last that this consumer has returned, or was acked"};
+  const auto is_unseen = [](const HeldPtr& other) {
+    return other->is_unclaimed && !may_be_settled(other->delivery);
+  };
+  if (std::ranges::any_of(loop->job->companions, is_unseen))
+    return {
+        errc::invalid_argument,
+        "the batch has a message that was neither taken nor borrowed; take it, or free the results first"};
   const HeldPtr job = std::exchange(loop->job, nullptr);
   lock.unlock();
   contain([&] {

@@ -71,8 +71,8 @@ class LoopWorker final : public WorkerDriver {
   bool erase_later(const LoopPtr& loop, const Delivery& delivery);
   /// Ends the loop's job or batch, which `first` began, as a `Consumer` does when a handler has returned
   /// `outcome`. It does not wait for the settlements. Their errors are logged, and a flush waits for them.
-  /// **Errors** invalid_argument if the loop has ended that job or taken another; the error that stopped the
-  /// worker.
+  /// **Errors** invalid_argument if the loop has ended that job or taken another, or if one `is_unclaimed`;
+  /// the error that stopped the worker.
   Error complete(const LoopPtr& loop, const Delivery& first, Outcome outcome);
   /// Releases a job that has not reached the program, or the batch that it begins. False if the caller must
   /// do so.

@@ -35,6 +35,17 @@ struct Shipment {
   Transaction transaction() const;
 };
 
+/// What the error of a `Shipment` means for its jobs.
+enum class Refusal : std::uint8_t {
+  of_several,   ///< Any of its handlers may be the cause.
+  of_batch,     ///< Any job of its one batch may be.
+  of_job,       ///< Its one job has failed.
+  too_large,    ///< The sends of its one job can never commit.
+  lacks_room,   ///< Its one handler has to wait for a `block` queue.
+  disk_full,    ///< No job is to blame, and none can wait for that.
+  not_settled,  ///< The lease has ended, or the service has not answered. The jobs are left to their leases.
+};
+
 /// **Thread** one at a time: guarded by its driver's mutex.
 class Outbox {
  public:

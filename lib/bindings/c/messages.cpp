@@ -198,8 +198,10 @@ struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
         if (taken.held == nullptr) return items;
         items.list.reserve(1 + taken.companions.size());
         items.list.emplace_back().lease.emplace(std::move(taken.held), taken.worker);
-        for (detail::HeldPtr& other : taken.companions)
+        for (detail::HeldPtr& other : taken.companions) {
+          other->is_unclaimed.store(true, std::memory_order_relaxed);
           items.list.emplace_back().lease.emplace(std::move(other), taken.worker);
+        }
         return items;
       });
     });
@@ -760,7 +762,10 @@ int peerq_consumer_ack_and(peerq_consumer* consumer, peerq_message* message, pee
     auto& sends = use_handle<TransactionHandle>(transaction, "transaction");
     if (sends.service != of.service)
       refuse_argument("transaction", "belongs to another service than the consumer");
-    of.complete(first, done_and(std::exchange(sends.steps, {})));
+    const auto steps = std::make_shared<Transaction>(std::exchange(sends.steps, {}));
+    const Result<void> result = of.worker->complete(of.loop, first.lease.delivery(), {.sends = steps});
+    if (!result) sends.steps = std::move(*steps);
+    result.value();
   });
 }
 

@@ -31,6 +31,10 @@ class Lease {
 
   const Delivery& delivery() const noexcept { return delivery_; }
   void stop_keeping() const;
+  /// The message has reached the program.
+  void claim() const noexcept {
+    if (held_ != nullptr) held_->is_unclaimed.store(false, std::memory_order_relaxed);
+  }
   /// Returns whether its worker will release it and the rest of its batch, so that a flush waits for that.
   bool give_back_to_worker() const { return worker_ != nullptr && worker_->give_back(held_); }
 
@@ -71,7 +75,9 @@ class MadeOnUse {
 };
 
 struct MessageHandle : HandleOf<peerq_message, Tag::message> {
-  MessageHandle(SharedService of, Lease&& received) : service(std::move(of)), lease(std::move(received)) {}
+  MessageHandle(SharedService of, Lease&& received) : service(std::move(of)), lease(std::move(received)) {
+    lease.claim();
+  }
 
   const SharedService service;
   const Lease lease;

@@ -192,6 +192,8 @@ static void check_batches_of_jobs(void) {
     first = first_of_batch(consumer, *body == 'c' ? 2 : 1, body, &batch);
   }
   /* "d" was never taken, so it is released instead of being deleted with its batch. */
+  INVALID("neither taken nor borrowed", peerq_consumer_ack_and(consumer, first, NULL, E));
+  INVALID("neither taken nor borrowed", peerq_consumer_fail_batch(consumer, first, NULL, E));
   peerq_results_free(batch);
   OK(peerq_consumer_ack_and(consumer, first, NULL, E));
   peerq_message_free(first);

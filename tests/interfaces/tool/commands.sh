@@ -78,7 +78,7 @@ large_batches() {
   peerq topic create t >/dev/null
   peerq topic subscribe t q >/dev/null
   seq 3000 >lines
-  within_entries 10 peerq publish t <lines
+  within_entries 40 peerq publish t <lines
 
   receipts=$(peerq --json receive q -n 1100 --keep --visibility-timeout 1h | field receipt)
   within_entries 10 peerq extend q $receipts --for 2h
@@ -86,8 +86,12 @@ large_batches() {
   within_entries 10 peerq cancel q $(peerq --json list q --state ready | field id)
   same "$(cat output)" 'cancelled 1900'
   first=$(echo "$receipts" | head -1)
-  within_entries 10 expect 1 '1 of 1102 failed (position 1102), deleted 1100, 1 already gone' \
-    peerq delete q $first $receipts mistyped
+  second=$(echo "$receipts" | sed -n 2p)
+  # One receipt that only the server can refuse.
+  forged=$(echo "$second" | sed 's/A\(.\)$/B\1/; t; s/.\(.\)$/A\1/')
+  expect 1 '1 of 2 failed (position 2), deleted 1' peerq delete q $first $forged
+  within_entries 10 expect 1 '1 of 1101 failed (position 1101), deleted 1099, 1 already gone' \
+    peerq delete q $receipts mistyped
 
   peerq queue update q --max-message-size 1KB >/dev/null
   { seq 1500 && printf '%2000s\n' x && seq 1000; } >lines

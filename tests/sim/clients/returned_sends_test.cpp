@@ -27,6 +27,20 @@ Consumer passing_on(Stage& rig, Numbers& started, ConsumerOptions options = {}) 
 
 void drain_stage(Consumer& consumer) { REQUIRE(consumer.drain({.timeout = SimRig::patience})); }
 
+TEST_CASE("S127 a full disk costs no job an attempt, and its sends commit when there is room again") {
+  Stage rig(/*uses_client=*/false, {.max_receives = 1});
+  send_numbers(rig.jobs, 3);
+  rig.disk(0).set_full(true);
+  Numbers started;
+  Consumer consumer = passing_on(rig, started, {});
+  rig.run_for(5s);
+  CHECK(started.size() > 3);
+  CHECK(consumer.statistics().failed == 0);
+  rig.disk(0).set_full(false);
+  drain_stage(consumer);
+  CHECK(take_numbers(rig.next).size() == 3);
+}
+
 TEST_CASE("S127 returned sends share their commits, as deletes do") {
   const bool uses_client = GENERATE(false, true);
   const bool is_bounded = GENERATE(false, true);

@@ -59,19 +59,22 @@ struct SendBatchLimits {
   std::uint64_t bytes = limits::send_bytes_max;
 };
 
+/// Consumers can make room in a bounded queue only between two batches.
+constexpr std::uint64_t bounded_batch_max = 100;
+
+/// Any subscriber may be bounded.
 SendBatchLimits batch_limits_of(const Topic&) {
   // The copies of such a batch fit into one call for any number of subscribers, with room for their encoding.
-  return {.bytes = limits::publish_bytes_max / limits::subscribers_max / 2};
+  return {.messages = bounded_batch_max, .bytes = limits::publish_bytes_max / limits::subscribers_max / 2};
 }
 
 /// A batch waits in a full `block` queue until all of it fits (S15). So it must be small enough that slow
 /// consumers make its room within one timeout, and that they need not empty the queue for it.
 SendBatchLimits batch_limits_of(const Queue& queue) {
-  constexpr std::uint64_t blocked_messages_max = 100;
   const QueueOptions options = need(queue.options());
-  if (options.overflow != Overflow::block || (!options.max_messages && !options.max_bytes)) return {};
+  if (!options.max_messages && !options.max_bytes) return {};
   return {
-      .messages = std::min(options.max_messages.value_or(UINT64_MAX) / 2, blocked_messages_max),
+      .messages = std::min(options.max_messages.value_or(UINT64_MAX) / 2, bounded_batch_max),
       .bytes = std::min<std::uint64_t>(options.max_bytes.value_or(UINT64_MAX) / 2, limits::send_bytes_max)};
 }
 

@@ -55,8 +55,14 @@ void settle_batches(const Common& common, std::span<const std::string> items, st
   bool must_stop = false;
   for (std::size_t position = 0; position < items.size() && !must_stop;) {
     if (position != 0) show_progress(fmt::format("{} {} of {}", words.done, done, items.size()));
-    for (const auto& changed :
-         action(items.subspan(position, std::min(batch_size, items.size() - position)))) {
+    const auto batch = items.subspan(position, std::min(batch_size, items.size() - position));
+    const auto changes = action(batch);
+    // A server refuses a whole call for one forged receipt, and does not say which.
+    if (changes.size() < batch.size() && concerns_one_message(changes.front().error().code)) {
+      batch_size = 1;
+      continue;
+    }
+    for (const auto& changed : changes) {
       ++position;
       if (changed) {
         ++(*changed ? done : already);

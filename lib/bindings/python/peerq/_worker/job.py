@@ -18,7 +18,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from types import CoroutineType, FrameType
 from typing import TYPE_CHECKING, Any
 
-from .._errors import Error, chain_of
+from .._errors import Error, chain_of, is_temporary
 from .._message import Batch, Message, failure_of, handled_message, handler_failure
 from .._native import Handle, create, invoke, library
 from .._results import LoopHandle
@@ -331,6 +331,8 @@ class Job:
 
     def fail_with(self, exception: Exception, is_stopping: bool) -> FailOptions | None:
         """For a result that the worker cannot carry out."""
+        if isinstance(exception, Error) and is_temporary(exception):  # The handler has succeeded.
+            return self.report(INTERRUPTED)
         self.exception = exception
         return self.report(failure_of(self.message, exception, is_stopping))
 
