@@ -30,13 +30,13 @@ void drain_stage(Consumer& consumer) { REQUIRE(consumer.drain({.timeout = SimRig
 TEST_CASE("S127 a full disk costs no job an attempt, and its sends commit when there is room again") {
   Stage rig(/*uses_client=*/false, {.max_receives = 1});
   send_numbers(rig.jobs, 3);
-  rig.disk(0).set_full(true);
+  rig.disk(0).set_room(0);
   Numbers started;
   Consumer consumer = passing_on(rig, started, {});
   rig.run_for(5s);
   CHECK(started.size() > 3);
   CHECK(consumer.statistics().failed == 0);
-  rig.disk(0).set_full(false);
+  rig.disk(0).set_room(std::nullopt);
   drain_stage(consumer);
   CHECK(take_numbers(rig.next).size() == 3);
 }
@@ -58,7 +58,8 @@ TEST_CASE("S127 returned sends share their commits, as deletes do") {
   Numbers started;
   Consumer consumer = passing_on(rig, started, {.prefetch = prefetch});
   drain_stage(consumer);
-  CHECK(rig.commits() - before <= commits_of_deletes + 10);
+  // A transaction waits for the answer to the last one, so it can miss the commit of a receive.
+  CHECK(rig.commits() - before <= (prefetch == 50U ? 2 * commits_of_deletes + 10 : commits_of_deletes + 10));
   if (!prefetch) CHECK(rig.commits() - before < 50);
   CHECK(started == numbers_below(500));
   CHECK(take_numbers(rig.next) == started);

@@ -130,7 +130,7 @@ class Lifecycle {
     messages_.take_out(queue, key, row);
     if (!PEERQ_PLANTED(release_counts) && row.receive_count > 0) --row.receive_count;
     if (!requeue(queue, key, row, delay_ms)) return;
-    if (turn != 0) returned_turns_.add(queue, row, turn, rejoins);
+    if (turn != 0) returned_turns_.add(queue, key, row, turn, rejoins);
     if (id) holders_.restore(queue, key, row, *id);
   }
 

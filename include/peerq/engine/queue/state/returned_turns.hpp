@@ -34,8 +34,9 @@ class ReturnedTurns {
   }
 
   /// For a message that has just returned. A group that has rejoined the ring takes its former place.
-  void add(QueueContext& queue, const MessageRow& row, std::uint64_t turn, bool has_rejoined) {
-    Level& level = levels_[row.priority];
+  void add(QueueContext& queue, const MessageKey& key, const MessageRow& row, std::uint64_t turn,
+           bool has_rejoined) {
+    Level& level = levels_[row.group != 0 ? row.priority : key.sequence.lane()];
     if (has_rejoined) {
       if (!queue.is_fifo()) level.rejoined.insert(row.group);  // a FIFO group has no second such lease
       return groups_.return_turn(queue, row.group, {row.priority, turn});
