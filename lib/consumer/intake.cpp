@@ -30,6 +30,8 @@ std::optional<PlannedReceive> WorkerIntake::begin_receive(ReceiveFor purpose, st
                                                           std::size_t groups, std::size_t shares) {
   const std::size_t taken = held + requested_;
   if (taken >= wanted()) return std::nullopt;
+  // Its messages may have to return, and those of a new receive would then pass them.
+  if (fills_ > 0 && window_.has_closed_since(fill_mark_)) return std::nullopt;
   const bool is_single = purpose == ReceiveFor::one_loop || purpose == ReceiveFor::prompt_loop;
   const std::size_t free_slots = slots_ - std::min(slots_, taken);
   const std::size_t unit = window_.batch_size();
@@ -58,6 +60,11 @@ std::optional<PlannedReceive> WorkerIntake::begin_receive(ReceiveFor purpose, st
   plan.ahead_from = fills_window ? free_slots : count;
   if (fills_window || takes_batches_ || purpose == ReceiveFor::prompt_loop)
     plan.mark = window_.begin_receive();
+  plan.fills_window = fills_window;
+  if (fills_window) {
+    ++fills_;
+    fill_mark_ = plan.mark;
+  }
   if (purpose == ReceiveFor::handlers) {
     plan.options.wait = fills_window ? ReceiveWindow::idle_time : receive_wait;
     plan.may_wait_longer = true;
@@ -69,6 +76,7 @@ void WorkerIntake::end_receive(const PlannedReceive& plan, std::span<const Deliv
                                const HeldSet& held, SteadyTime now) {
   PEERQ_ASSERT(receives_ > 0 && requested_ >= plan.options.max_messages);
   --receives_;
+  if (plan.fills_window) --fills_;
   if (plan.purpose == ReceiveFor::loops) is_refilling_ = false;
   requested_ -= plan.options.max_messages;
   PEERQ_ASSERT((receives_ == 0) == (requested_ == 0));

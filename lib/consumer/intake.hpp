@@ -45,6 +45,7 @@ struct PlannedReceive : WorkerReceive {
   /// No handler was free for the messages from this position on.
   std::size_t ahead_from = 0;
   Overtakes::Mark mark = 0;
+  bool fills_window = false;
   /// The loop or the call that it is for.
   std::shared_ptr<void> asker = {};
 };
@@ -115,6 +116,9 @@ class WorkerIntake {
   /// messages a server returns, and may exceed `wanted` after that has fallen.
   std::size_t requested_ = 0;
   bool is_refilling_ = false;
+  /// The receives in flight that fill the window, and the mark of the last.
+  std::size_t fills_ = 0;
+  Overtakes::Mark fill_mark_ = 0;
   std::stop_source cancellation_;
   ReceiveWindow window_;
   Isolation isolation_;

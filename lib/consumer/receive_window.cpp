@@ -60,6 +60,7 @@ void ReceiveWindow::review_queue() noexcept {
 
 bool ReceiveWindow::asks_for_turns(bool is_for_loop) const noexcept {
   if (known_.has_weights || (!queue_->fifo && turns_left_ == 0)) return false;
+  if (adapts() && keeps_turns_ == true) return true;  // a message for a free handler may have to return too
   return (is_for_loop && turns_left_ > 0) || (adapts() && suits_queue_ && was_turn_quick_);
 }
 
@@ -69,7 +70,7 @@ void ReceiveWindow::note_turns(std::span<const Delivery> arrived) noexcept {
 }
 
 void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk,
-                                 SteadyTime now) noexcept {
+                                 SteadyTime now) {
   was_full_ = arrived.size() >= asked;
   if (arrived.empty() || now >= last_turn_end_ + idle_time) start_over();
   if (arrived.empty()) {
@@ -87,13 +88,13 @@ void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> ar
   message_bytes_ = std::max<std::size_t>(bytes / arrived.size(), 1);
   has_long_leases_ = has_long_lease(arrived.front());
   review_queue();
-  grown_ = std::min(grown_, bytes_max / message_bytes_ / batch_size_);
+  grown_ = std::min(grown_, messages_max() / batch_size_);
   if (!is_suspended_) return;
   grown_ = served_ = earned_ = 0;
   closed_mark_ = last_mark_;
 }
 
-void ReceiveWindow::note_group(const DeliveryState& message) noexcept {
+void ReceiveWindow::note_group(const DeliveryState& message) {
   const std::size_t group = message.group_id.empty() ? 0 : std::hash<std::string>()(message.group_id);
   if (last_group_.value_or(group) != group) {
     turns_level_ = turns_left_ > 0 ? std::min(turns_level_, message.priority) : message.priority;
@@ -103,6 +104,17 @@ void ReceiveWindow::note_group(const DeliveryState& message) noexcept {
     --turns_left_;
   }
   last_group_ = group;
+  if (turns_left_ == 0 || queue_->fifo) return;
+  if (group_seen_at_.size() > 4 * size_max) group_seen_at_.clear();
+  const auto [seen, is_new] = group_seen_at_.try_emplace(group + message.priority, ++messages_seen_);
+  round_length_ = is_new ? round_length_ + 1 : messages_seen_ - std::exchange(seen->second, messages_seen_);
+}
+
+/// Where groups take turns, it should not hold two messages of one. Their turns cannot both return without
+/// delaying a group that has opened since (S110). Half a round leaves room for groups that run empty.
+std::size_t ReceiveWindow::messages_max() const noexcept {
+  const std::size_t round = turns_left_ > 0 && !queue_->fifo ? (round_length_ + 1) / 2 : unlimited;
+  return std::min({std::max(size_max, batch_size_), bytes_max / message_bytes_, known_.tokens, round});
 }
 
 /// Without a `prefetch`, any redelivery counts, unless this worker has seen why and attempts are left to
@@ -202,9 +214,7 @@ std::size_t ReceiveWindow::growth_limit() const noexcept {
   const Duration pace = std::max(pace_.value_or(hold_), Duration(1));
   if (pace >= std::max(2 * commit, negligible_commit_part * commit_time_) || !may_grow_) return 0;
   const auto turns = std::min((2 * commit + pace - Duration(1)) / pace, planned_wait(hold_) / pace);
-  const std::size_t messages =
-      std::min({std::max(size_max, batch_size_), bytes_max / message_bytes_, known_.tokens});
-  return std::min(static_cast<std::size_t>(turns), messages / batch_size_);
+  return std::min(static_cast<std::size_t>(turns), messages_max() / batch_size_);
 }
 
 bool ReceiveWindow::may_delay_delete(const Delivery& delivery) const noexcept {

@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <unordered_map>
 
 #include "api/node_state.hpp"
 #include "api/overtakes.hpp"
@@ -74,8 +75,7 @@ class ReceiveWindow {
   /// Call it before a receive whose messages may have to wait.
   Overtakes::Mark begin_receive() noexcept { return last_mark_ = overtakes_.mark(); }
   /// `holds_risk`: an earlier message that `is_at_risk` is not settled yet.
-  void note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk,
-                    SteadyTime now) noexcept;
+  void note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk, SteadyTime now);
   /// In place of that: it has brought nothing, but the worker still has jobs.
   void note_shortage() noexcept { was_full_ = false; }
   /// Such a message may be crashing its process, or would not survive another's crash. It suspends the
@@ -173,7 +173,8 @@ class ReceiveWindow {
 
   void review_queue() noexcept;
   void start_over() noexcept;
-  void note_group(const DeliveryState& message) noexcept;
+  void note_group(const DeliveryState& message);
+  std::size_t messages_max() const noexcept;
   std::size_t growth_limit() const noexcept;
 
   const HandlePointer queue_;
@@ -198,6 +199,10 @@ class ReceiveWindow {
   /// lowest level at which groups have changed. Messages of higher levels show nothing.
   std::size_t turns_left_ = 0;
   std::uint8_t turns_level_ = 0;
+  /// In a standard queue: the number of each group's last message, and how many messages the last round had.
+  std::unordered_map<std::size_t, std::size_t> group_seen_at_;
+  std::size_t messages_seen_ = 0;
+  std::size_t round_length_ = 0;
   /// As of the last receive that asked for it.
   std::optional<bool> keeps_turns_;
   /// For a message that has failed in this worker, the number of that attempt.

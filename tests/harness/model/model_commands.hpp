@@ -451,7 +451,7 @@ struct ModelCommands : ModelShard {
     settling = &all;
     each(all.items, [&](const SettleItem& i) { return settle(all.queue, all.verb, i); });
     settling = nullptr;
-    return_last_rounds(all.queue);
+    return_spent_turns(all.queue);
   }
 
   /// Applies the deadlines of a message that a command names, whatever its origin. Returns null if it is

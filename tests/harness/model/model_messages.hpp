@@ -86,26 +86,40 @@ struct ModelShard {
     int priority = 0;
     std::uint64_t turn = 0;
   };
-  /// Of the command that is running: its last round at each level, and the groups that it has reopened there.
-  std::vector<SpentTurn> last_rounds;
-  std::set<std::pair<std::string, int>> reopened;
+  /// Of the command that is running, by level and group: its spent turns, and the groups that it has
+  /// reopened.
+  std::map<std::pair<int, std::string>, std::vector<std::uint64_t>> spent_turns;
+  std::set<std::pair<int, std::string>> reopened;
 
   void note_spent_turn(ModelQueue& queue, const SpentTurn& spent, bool was_waiting) {
-    if (!was_waiting) {
-      reopened.emplace(spent.group_id, spent.priority);
-      return return_turn(queue, spent);
-    }
-    if (reopened.contains({spent.group_id, spent.priority})) return;
-    const auto at_level = [&](const SpentTurn& other) { return other.priority == spent.priority; };
-    const auto of_group = [&](const SpentTurn& other) {
-      return at_level(other) && other.group_id == spent.group_id;
-    };
-    if (std::ranges::any_of(last_rounds, of_group)) std::erase_if(last_rounds, at_level);
-    last_rounds.push_back(spent);
+    if (queue.fifo()) return return_turn(queue, spent);
+    spent_turns[{spent.priority, spent.group_id}].push_back(spent.turn);
+    if (!was_waiting) reopened.emplace(spent.priority, spent.group_id);
   }
 
-  void return_last_rounds(QueueId id) {
-    for (const SpentTurn& spent : std::exchange(last_rounds, {})) return_turn(queues.at(id), spent);
+  std::size_t complete_rounds(int level) const {
+    std::multiset<std::size_t> all;
+    std::multiset<std::size_t> stayed;
+    for (const auto& [key, turns] : spent_turns) {
+      if (key.first == level) all.insert(turns.size());
+      if (key.first == level && !reopened.contains(key)) stayed.insert(turns.size());
+    }
+    const std::size_t most = *all.rbegin();
+    if (all.size() == 1) return most - 1;
+    if (most <= 2) return 0;
+    stayed.insert(most - 1);
+    return *stayed.lower_bound(most - 2);
+  }
+
+  void return_spent_turns(QueueId id) {
+    for (const auto& [key, turns] : spent_turns) {
+      const std::size_t rounds = complete_rounds(key.first);
+      for (std::size_t i = 0; i < turns.size(); ++i) {
+        if (rounds > 0 && reopened.contains(key) ? i == 0 : i >= rounds)
+          return_turn(queues.at(id), {key.second, key.first, turns[i]});
+      }
+    }
+    spent_turns.clear();
     reopened.clear();
   }
 

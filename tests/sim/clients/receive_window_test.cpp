@@ -582,7 +582,7 @@ TEST_CASE(
   CHECK((leased == 1) == (max_receives == 3));
 }
 
-TEST_CASE("S126 the nack that a handler returns waits like a delete, and a stop sends it") {
+TEST_CASE("S126 the nack that a handler returns waits for at most the hold time, and a stop sends it") {
   const bool stops = GENERATE(false, true);
   Backlog rig(1'000);
   std::optional<Consumer> consumer;
@@ -592,7 +592,7 @@ TEST_CASE("S126 the nack that a handler returns waits like a delete, and a stop 
     if (number_of(job) != 610) return done;
     if (stops) consumer->stop_async(1s, [](const Result<void>&) {});
     rig.run_for(4ms);
-    CHECK(rig.counts().delayed == (stops ? 1 : 0));
+    if (stops) CHECK(rig.counts().delayed == 1);
     rig.run_for(10ms);
     CHECK(rig.counts().delayed == 1);
     return done;

@@ -98,17 +98,19 @@ TEST_CASE("S29 S110 a group that opens while a window is out does not wait for a
 TEST_CASE("S29 S110 the returns of one worker cost no group a turn while another worker goes on") {
   Letters shard;
   shard.put("-abc", 200);
+  // Which rounds of a wide window were complete is not always certain. Workers keep to half a round.
+  const auto [window_max, error_max] = GENERATE(table<int, int>({{4, 1}, {20, 2}}));
   Random random(2);
   std::string started;
   while (started.size() < 600) {
-    const auto window = shard.fill_window(static_cast<std::uint32_t>(random.between(2, 20)));
+    const auto window = shard.fill_window(static_cast<std::uint32_t>(random.between(2, window_max)));
     started += body_of(window.front()) + shard.work(random.below(7));
     shard.settle_all({&window.front(), 1}, Verb::erase, -1);
     shard.return_unseen(std::span(window).subspan(1));
   }
   started += shard.work(20);
   for (const char letter : {'-', 'a', 'b', 'c'})
-    CHECK(std::abs(std::ranges::count(started, letter) - std::ssize(started) / 4) <= 1);
+    CHECK(std::abs(std::ranges::count(started, letter) - std::ssize(started) / 4) <= error_max);
 }
 
 TEST_CASE("S110 a turn belongs to the group, so an older message that has failed can use it") {

@@ -2,15 +2,16 @@
 // Gives groups the turns back that the unseen messages of a worker's window have spent (S110).
 //
 // A window can hold many rounds of a ring. If they all came back, a group that has opened since would wait
-// for all of them. A complete round has cost every group the same, so only the last round of a command
-// returns.
+// for all of them. A complete round has cost every group the same, so those rounds do not return.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <array>
+#include <cstddef>
 #include <cstdint>
 #include <map>
-#include <set>
+#include <span>
+#include <vector>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/engine/queue/state/groups.hpp"
@@ -29,46 +30,65 @@ class ReturnedTurns {
 
   /// Whether the message's return would bring its group back into the ring.
   bool would_rejoin(QueueContext& queue, const MessageRow& row) {
-    if (row.group == 0) return false;
-    return queue.is_fifo() || (groups_.require(queue, row.group).row.ranks >> row.priority & 1U) == 0;
+    return row.group != 0 && (groups_.require(queue, row.group).row.ranks >> row.priority & 1U) == 0;
   }
 
-  /// For a message that has just returned. A group that has rejoined the ring takes its former place.
+  /// For a message that has just returned.
   void add(QueueContext& queue, const MessageKey& key, const MessageRow& row, std::uint64_t turn,
            bool has_rejoined) {
-    Level& level = levels_[row.group != 0 ? row.priority : key.sequence.lane()];
-    if (has_rejoined) {
-      if (!queue.is_fifo()) level.rejoined.insert(row.group);  // a FIFO group has no second such lease
-      return groups_.return_turn(queue, row.group, {row.priority, turn});
-    }
-    if (level.rejoined.contains(row.group)) return;
-    if (level.round.contains(row.group)) level.round.clear();
-    level.round.emplace(row.group, turn);
+    // A FIFO group has only one such lease.
+    if (queue.is_fifo()) return groups_.return_turn(queue, row.group, {row.priority, turn});
+    Spent& spent = levels_[row.group != 0 ? row.priority : key.sequence.lane()][row.group];
+    spent.turns.push_back(turn);
+    spent.has_rejoined = spent.has_rejoined || has_rejoined;
   }
 
-  /// Call it at the end of a command that may have released messages.
+  /// Call it at the end of a command that may have released messages. A group that has rejoined the ring at
+  /// the back gets at least its former place.
   void finish(QueueContext& queue) {
     for (std::uint8_t number = 0; number < limits::priority_count; ++number) {
-      Level& level = levels_[number];
-      for (const auto& [group, turn] : level.round) {
-        if (group != 0) {
-          groups_.return_turn(queue, group, {number, turn});
-        } else if (auto& turns = queue.lanes[number].row.returned_turns;
-                   turns.size() < limits::returned_turns_max) {
-          turns.insert(std::ranges::upper_bound(turns, turn), turn);
-        }
+      const std::size_t rounds = complete_rounds(levels_[number]);
+      for (const auto& [group, spent] : levels_[number]) {
+        std::span<const std::uint64_t> turns = spent.turns;
+        turns =
+            spent.has_rejoined && rounds > 0 ? turns.first(1) : turns.subspan(std::min(rounds, turns.size()));
+        for (const std::uint64_t turn : turns) give_back(queue, group, {number, turn});
       }
-      level.round.clear();
-      level.rejoined.clear();
+      levels_[number].clear();
     }
   }
 
  private:
-  struct Level {
-    /// The turns since a group last came again. The messages without a group are group 0.
-    std::map<std::uint64_t, std::uint64_t> round;
-    std::set<std::uint64_t> rejoined;
+  struct Spent {
+    std::vector<std::uint64_t> turns;
+    bool has_rejoined = false;
   };
+  /// By group. The messages without a group are group 0.
+  using Level = std::map<std::uint64_t, Spent>;
+
+  /// Other workers take turns too, so groups that were open throughout can differ by this many. One that has
+  /// fewer was not open in all rounds.
+  static constexpr std::size_t spread_max = 2;
+
+  static std::size_t complete_rounds(const Level& level) {
+    std::size_t most = 0;
+    for (const auto& [group, spent] : level) most = std::max(most, spent.turns.size());
+    // A group that was open may have none here.
+    if (most == 0 || (most <= spread_max && level.size() > 1)) return 0;
+    std::size_t rounds = most - 1;
+    for (const auto& [group, spent] : level) {
+      if (!spent.has_rejoined && spent.turns.size() + spread_max >= most)
+        rounds = std::min(rounds, spent.turns.size());
+    }
+    return rounds;
+  }
+
+  void give_back(QueueContext& queue, std::uint64_t group, LevelTurn spent) {
+    if (group != 0) return groups_.return_turn(queue, group, spent);
+    auto& turns = queue.lanes[spent.level].row.returned_turns;
+    if (turns.size() < limits::returned_turns_max)
+      turns.insert(std::ranges::upper_bound(turns, spent.turn), spent.turn);
+  }
 
   Groups<T>& groups_;
   std::array<Level, limits::priority_count> levels_;
