@@ -142,6 +142,8 @@ std::size_t WorkerDriver::occupancy() const {
 }
 
 std::optional<PlannedReceive> WorkerDriver::begin_receive(ReceiveFor purpose, std::size_t shares) {
+  // A receive must not overtake a release, whose messages come first in the queue.
+  if (progress_.releasing > 0) return std::nullopt;
   // A batch that is about to start decides how much room is left.
   if (batching_ && free_handlers() > 0 && has_enough()) return std::nullopt;
   const std::size_t groups = order_.groups() - std::min(order_.groups(), progress_.leaving);

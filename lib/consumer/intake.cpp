@@ -58,7 +58,8 @@ std::optional<PlannedReceive> WorkerIntake::begin_receive(ReceiveFor purpose, st
   plan.options.visibility_timeout = visibility_timeout_;
   plan.options.stop = cancellation_.get_token();
   plan.ahead_from = fills_window ? free_slots : count;
-  if (fills_window || takes_batches_ || purpose == ReceiveFor::prompt_loop)
+  // Once there has been a window, any receive may have to follow it back into the queue.
+  if (fills_window || fill_mark_ != 0 || takes_batches_ || purpose == ReceiveFor::prompt_loop)
     plan.mark = window_.begin_receive();
   plan.fills_window = fills_window;
   if (fills_window) {

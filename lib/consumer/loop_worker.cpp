@@ -235,10 +235,9 @@ bool LoopWorker::is_working(const Held& job) const {
          std::ranges::any_of(job.companions, [this](const HeldPtr& other) { return is_working(*other); });
 }
 
-/// A receive must not overtake a release, whose messages come first in the queue. Nor may a refill overtake
-/// the receive of one loop, which would then idle while the messages wait here.
+/// A refill must not overtake the receive of one loop, which would then idle while the messages wait here.
 std::optional<PlannedReceive> LoopWorker::choose_receive() {
-  if (flush_deadline_ || intake().is_refilling() || progress().releasing > 0) return std::nullopt;
+  if (flush_deadline_ || intake().is_refilling()) return std::nullopt;
   const ReceiveWindow& window = intake().window();
   if (!is_flushed_ && window.size() > 0 && window.was_full() && !intake().isolation().is_on() &&
       std::ranges::none_of(takers_, &Taker::is_receiving))
