@@ -30,8 +30,9 @@ std::optional<PlannedReceive> WorkerIntake::begin_receive(ReceiveFor purpose, st
                                                           std::size_t groups, std::size_t shares) {
   const std::size_t taken = held + requested_;
   if (taken >= wanted()) return std::nullopt;
-  // Its messages may have to return, and those of a new receive would then pass them.
-  if (fills_ > 0 && window_.has_closed_since(fill_mark_)) return std::nullopt;
+  // Its messages may have to return, and those of a new receive would then pass them. A server may also
+  // answer two receives that wait for FIFO groups in either order.
+  if (fills_ > 0 && (fifo_ || window_.has_closed_since(fill_mark_))) return std::nullopt;
   const bool is_single = purpose == ReceiveFor::one_loop || purpose == ReceiveFor::prompt_loop;
   const std::size_t free_slots = slots_ - std::min(slots_, taken);
   const std::size_t unit = window_.batch_size();
