@@ -20,6 +20,9 @@ constexpr std::size_t delayed_bytes_max = entries_in_flight_max * limits::entry_
 /// A publish gives each subscriber a copy of the message, but these copies are neither logged nor replicated.
 /// Their bytes are therefore divided by this number when they count towards the size of an entry.
 constexpr std::size_t copy_bytes_divisor = 16;
+/// In so short a queue, a group that loses its turn at another level is only a few deliveries behind (S29).
+/// That is not worth an entry version that ends the way back to the last release.
+constexpr std::uint64_t short_queue_max = 10;
 
 bool is_unpaced(const Request& request) noexcept {
   return request.kind == Kind::settle && request.get<SettleRequest>().is_unpaced;
@@ -125,15 +128,18 @@ PEERQ_INLINE std::uint16_t Batcher::prepare_receives() {
     return !receive.erase && feature.version <= newest && machine.has_groups(receive.queue) &&
            replica_.may_log(feature);
   };
+  const auto may_starve_level = [&](QueueId queue, std::uint64_t count) {
+    return machine.deliverable(queue) > short_queue_max && machine.spans_levels(queue, count);
+  };
   bool spans_levels = false;
   for (engine::Command& command : commands_) {
     if (auto* const receive = std::get_if<engine::Receive>(&command.body)) {
       receive->is_for_window = receive->is_for_window && may_honour(*receive);
       if (receive->is_for_window) continue;
-      spans_levels = spans_levels || machine.spans_levels(receive->queue, receive->max_messages);
+      spans_levels = spans_levels || may_starve_level(receive->queue, receive->max_messages);
     } else if (const auto* const several = std::get_if<engine::ReceiveSeveral>(&command.body)) {
       for (const engine::WeightedQueue& one : several->queues)
-        spans_levels = spans_levels || machine.spans_levels(one.queue, several->max_messages);
+        spans_levels = spans_levels || may_starve_level(one.queue, several->max_messages);
     }
   }
   constexpr std::uint16_t version = engine::features::turns_per_level.rules_version;

@@ -16,7 +16,7 @@ STRUCTS = {
     "QueueOptions": (("queue", "create"), ()),
     "SendOptions": (("send",), ("_queue.send",)),
     "ReceiveOptions": (("receive",), ("_queue._receive_batch",)),
-    "ConsumerOptions": (None, ("_queue.work", "_queue.consume")),
+    "ConsumerOptions": (None, ("_queue.work", "_queue.work_batches", "_queue.consume")),
     "NodeOptions": (("serve",), ("_service.open", "_service.open_peer")),
     "ClientOptions": ((), ("_service.connect",)),
     "ClusterOptions": (("serve",), ("_service.open_peer",)),

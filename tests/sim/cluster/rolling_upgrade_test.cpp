@@ -119,6 +119,9 @@ TEST_CASE(
   SECTION("a group at two levels") {
     REQUIRE(jobs.send("high", {.priority = 8, .group_id = "a"}));
     REQUIRE(jobs.receive().value().size() == 1);
+    CHECK_FALSE(logged_versions(rig, 0).contains(12));
+    for (int i = 0; i < 10; ++i) REQUIRE(jobs.send("high", {.priority = 8, .group_id = "a"}));
+    REQUIRE(jobs.receive().value().size() == 1);
   }
   CHECK(logged_versions(rig, 0).contains(12) == !has_old_member);
   CHECK(rig.converges());
