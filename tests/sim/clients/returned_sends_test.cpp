@@ -482,7 +482,8 @@ TEST_CASE("S127 a loop does not find its queue empty while sends that it has ret
     started.push_back(number_of(jobs[0]));
     Transaction sends;
     if (started.size() < 30) sends.send(rig.jobs, std::to_string(started.size()));
-    REQUIRE(loop.complete(jobs[0], done_and(std::move(sends))) == errc::ok);
+    const Outcome outcome = done_and(std::move(sends));
+    REQUIRE(loop.complete(jobs[0], outcome) == errc::ok);
   }
   CHECK(started == numbers_below(30));
 }

@@ -32,7 +32,7 @@ constexpr Microseconds idle_time = 150ms;
 void log_errors_of(const Lane& lane) {
   if (std::freopen(lane.file(".log").c_str(), "a", stderr) == nullptr)
     throw std::runtime_error("cannot open " + lane.file(".log"));
-  std::setbuf(stderr, nullptr);
+  if (std::setvbuf(stderr, nullptr, _IONBF, 0) != 0) throw std::runtime_error("cannot unbuffer the log");
 }
 
 /// The step's own waits have limits.
@@ -94,7 +94,7 @@ class Round {
     if (const std::optional<crash::Ended> ended = workers_.at(stage)->ended()) {
       if (ended->signal != SIGKILL)
         throw std::runtime_error(fmt::format("the worker of stage {} ended with {}", stage, ended->text()));
-    } else if (waits_for_dead_neighbour(stage)) {
+    } else if (is_stuck(stage)) {
       was_idle_.at(stage) = true;
     } else {
       return;
@@ -103,13 +103,15 @@ class Round {
     run_step("survey", [&] { survey(lane_, stage); });
   }
 
-  /// The first stage never does, because it has a backlog and unlimited room.
-  bool waits_for_dead_neighbour(std::uint32_t stage) const {
-    if (stage == 0 || lane_.ledger->lacks_leader) return false;
+  /// The first stage lacks new jobs if most of its backlog were redeliveries, which its fuse does not count.
+  bool is_stuck(std::uint32_t stage) const {
+    const std::int64_t active_at_us = lane_.state().active_at_us.at(stage);
+    if (active_at_us == 0 || lane_.ledger->lacks_leader) return false;
+    const Microseconds idle(history::monotonic_us() - active_at_us);
+    if (stage == 0) return !pauses_ && idle > 2 * lease;
     const bool lacks_neighbour =
         !workers_.at(stage - 1) || (stage == held_back_stage && !workers_.at(stage + 1));
-    const std::int64_t active_at_us = lane_.state().active_at_us.at(stage);
-    return lacks_neighbour && active_at_us != 0 && history::monotonic_us() > active_at_us + idle_time.count();
+    return lacks_neighbour && idle > idle_time;
   }
 
   const Lane& lane_;

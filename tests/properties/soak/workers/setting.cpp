@@ -57,8 +57,8 @@ std::string last_words_of(const Lane& lane) {
 
 }  // namespace
 
-Setting::Setting(const crash::SoakProgram& program, std::string name, std::string directory, Peers* peers,
-                 Totals& totals)
+Setting::Setting(const crash::SoakProgram& program, std::string name, const std::string& directory,
+                 Peers* peers, Totals& totals)
     : program_(program), name_(std::move(name)), peers_(peers), totals_(totals) {
   std::filesystem::create_directory(directory);
   const auto open_service = [directory, peers](const std::string& lane) {

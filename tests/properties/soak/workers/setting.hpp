@@ -39,7 +39,7 @@ struct Totals {
 class Setting {
  public:
   /// Without `peers`, the processes of each lane share a data directory, and so the kills hit its host too.
-  Setting(const crash::SoakProgram& program, std::string name, std::string directory, Peers* peers,
+  Setting(const crash::SoakProgram& program, std::string name, const std::string& directory, Peers* peers,
           Totals& totals);
 
   void run(const Goal& goal);
