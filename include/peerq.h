@@ -520,7 +520,7 @@ int peerq_consumer_try_ack_later(peerq_consumer* consumer, peerq_message* messag
  *
  * While a queue whose overflow is "block" has no room, the consumer keeps the lease and returns no other job:
  * with the option worker, peerq_consumer_next then outlasts its `wait`. Sends that can never fit reject the
- * message, and any other refusal counts as a failure of the job. Both are only logged.
+ * message, and any other refusal but a full disk fails the job. Both are only logged.
  *
  * For a batch, pass its first message. The call then applies to each job that you have not settled. */
 int peerq_consumer_ack_and(peerq_consumer* consumer, peerq_message* message, peerq_transaction* transaction,

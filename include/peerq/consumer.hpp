@@ -28,7 +28,7 @@ class ConsumerState;
 /// for that, so quick jobs share a commit.
 ///
 /// While a `block` queue has no room for them, the consumer keeps the job's lease and starts no other job.
-/// Sends that can never fit reject the message, and any other refusal counts as a failure of the job.
+/// Sends that can never fit reject the message. Any other refusal but a full disk fails the job.
 inline Outcome done_and(Transaction sends) {
   return {.sends = std::make_shared<const Transaction>(std::move(sends))};
 }

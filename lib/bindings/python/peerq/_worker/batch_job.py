@@ -12,7 +12,7 @@ from .._results import LoopHandle
 from .._steps import PlannedSteps
 from .job import INTERRUPTED, FailOptions, Job, is_held_back
 
-# A handler may ask each of its messages whether to stop, and an answer takes a look at all of them.
+# A handler may ask each of its messages whether to stop. Each check reads all of them, so it is rate-limited.
 _SURVEY_SECONDS = 0.02
 
 

@@ -112,7 +112,7 @@ class Job:
     exception: BaseException | None = None
     # What failed the message in a `with` block. The handler may have caught it afterwards.
     block_exception: BaseException | None = None
-    # A mistake of the handler that no retry would mend. It ends the worker.
+    # An error in the handler's code that every retry would repeat. It ends the worker.
     fatal_error: Exception | None = None
     # The native transaction with the sends that the handler has returned.
     _sends: Handle | None = None
